@@ -193,7 +193,7 @@ class Schedule:
                 raise AssertionError(f"unknown fault: {kind}")
 
     def _send_command(self, engine: Engine, kind: CommandKind) -> None:
-        pods = [pod.pod.name for node in engine.run.nodes for pod in node.pods]
+        pods = [pod.key.name for node in engine.run.nodes for pod in node.pods]
         confirmation = self.rng.choice([*pods, "yes"])
         gate = self.rng.choice(list(GateName)) if kind is CommandKind.OVERRIDE else None
         if gate is GateName.QUORUM:
@@ -304,7 +304,7 @@ class Schedule:
             left_cordoned = any(node.step is NodeStep.LEFT_CORDONED for node in run.nodes)
             last_serving = self.env.poller.last_serving
             served = {last_serving.get(uid, ("", 0))[0] for uid in self._successor_uids(run)}
-            moved = {pod.pod.name for node in run.nodes for pod in node.pods if pod.successor is not None}
+            moved = {pod.key.name for node in run.nodes for pod in node.pods if pod.successor is not None}
             assert left_cordoned or moved <= served, f"the run is done, but of {moved} only {served} have served again"
 
     @staticmethod

@@ -79,9 +79,9 @@ def assert_record_is_read(stored):
 
     def encode_pod(pod):
         return {
-            "ns": pod.pod.namespace,
-            "pod": pod.pod.name,
-            "uid": pod.pod.uid,
+            "ns": pod.key.namespace,
+            "pod": pod.key.name,
+            "uid": pod.key.uid,
             "step": pod.step,
             "ensemble": record.ensembles.index(pod.ensemble) if pod.member else None,
             "successor": pod.successor and pod.successor.uid,
@@ -354,7 +354,7 @@ def test_configuration(release):
 )
 async def test_bookmarks_theme_and_lesson(release, bookmark, lesson, tmp_path):
     folder = shutil.copytree(release / STATE, tmp_path / "zktui")
-    bookmarks = NavigationHistory(folder, f"{STORED_CLUSTER.context} {STORED_CLUSTER.server}")
+    bookmarks = NavigationHistory(folder, f"{STORED_CLUSTER.name} {STORED_CLUSTER.server}")
     bookmarks.set_ensemble("default/zk")
     assert bookmarks.suggestions == (bookmark,)
     session = dataclasses.replace(FakeWorld().make_session(folder), config=read_config(release / CONFIG))

@@ -122,7 +122,7 @@ def run_interactive(settings: Settings, fault_injector: FaultInjector | None = N
         except ZktuiError as error:
             debug_log.main_log.debug("context not switched: %s", debug_log.describe_exception(error))
             if connection.context.contexts:  # the kubeconfig's current context may have changed
-                settings = replace(settings, context=connection.context.context)
+                settings = replace(settings, context=connection.context.name)
             connection = _connect(settings, config)
             ui_config = replace(config, warnings=(sanitize(redact_secrets(f"Context not switched. {error}")),))
 
@@ -268,7 +268,7 @@ async def open_session(
     from zktui.clients.zookeeper.status.watcher import MemberWatcher
     from zktui.znodes.browser_session import AnonymousConnector
 
-    settings = settings.restrict(config.read_only_reason(connection.context.context))
+    settings = settings.restrict(config.read_only_reason(connection.context.name))
     _log_guards(settings, config, connection.context)
 
     clock = connection.clock
@@ -418,12 +418,12 @@ async def open_session(
 
 
 def _log_guards(settings: Settings, config: UserConfig, context: ClusterContext) -> None:
-    guards = config.resolve_context(context.context)
+    guards = config.resolve_context(context.name)
     debug_log.main_log.debug(
         "guards: read_only=%s config_read_only=%s config_error=%s confirm=%s served=%s",
         settings.read_only,
         guards.read_only,
-        bool(config.guard_error_reason(context.context)),
+        bool(config.guard_error_reason(context.name)),
         guards.confirm,
         settings.served,
     )

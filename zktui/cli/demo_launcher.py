@@ -23,7 +23,9 @@ from zktui.core.kube.unstructured import get_mapping
 from zktui.util import terminal
 from zktui.util.errors import EXIT_USAGE, UsageError, ZktuiError
 
-LEADER_TARGET, SECONDS_TARGET, REPAIR_ALL = "leader", "20", "nothing"
+LEADER_TARGET = "leader"
+SECONDS_TARGET = "20"
+REPAIR_ALL = "nothing"
 REPAIRED_STATES = {"start-node": "stopped", "join-member": "cut", "thaw-member": "frozen"}
 """For each repair action, the key under which the demo lists the broken objects that the action repairs."""
 MAX_NODE_CHOICES = 12

@@ -23,12 +23,11 @@ def list_options(parser: Parser) -> list[Option]:
     """Return the parser's arguments and options. `--help` and the global options are listed only at the top level."""
     is_top_level = " " not in parser.prog
     # argparse has no public accessor for the actions of a parser or a group.
-    actions, global_actions = parser._actions, parser.global_options._group_actions  # pyright: ignore[reportPrivateUsage]
-    return [
-        Option(_format_invocation(action), action.help.replace("%%", "%"))
-        for action in actions
-        if action.help and (is_top_level or (action.dest != "help" and action not in global_actions))
-    ]
+    actions = parser._actions  # pyright: ignore[reportPrivateUsage]
+    global_actions = parser.global_options._group_actions  # pyright: ignore[reportPrivateUsage]
+    if not is_top_level:
+        actions = [action for action in actions if action.dest != "help" and action not in global_actions]
+    return [Option(_format_invocation(action), action.help.replace("%%", "%")) for action in actions if action.help]
 
 
 def _format_invocation(action: argparse.Action) -> str:

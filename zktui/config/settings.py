@@ -66,7 +66,7 @@ class Settings:
         ensemble_has_namespace = "/" in (self.ensemble or "")
         options = {
             "kubeconfig": context.kubeconfig,
-            "context": context.context if context.contexts else None,
+            "context": context.name if context.contexts else None,
             "namespace": None if ensemble_has_namespace else self.namespace,
             "ensemble": self.ensemble,
             "theme": self.theme,

@@ -132,7 +132,8 @@ def report_state(args: argparse.Namespace, state: StartupState, text: str, **fie
 
 async def serve(args: argparse.Namespace) -> int:
     """Run the cluster until a signal arrives or the startup fails, and return the exit code."""
-    loop, received = asyncio.get_running_loop(), list[int]()
+    loop = asyncio.get_running_loop()
+    received = list[int]()
     task = asyncio.ensure_future(_run(args))
 
     def stop(signum: int) -> None:

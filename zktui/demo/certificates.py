@@ -34,7 +34,8 @@ def _build_certificate(
     key: ec.EllipticCurvePrivateKey, hosts: Sequence[str], ca_key: ec.EllipticCurvePrivateKey | None = None
 ) -> str:
     """Return a PEM certificate for these DNS names and IP addresses. Without `ca_key` it is a self-signed CA."""
-    now, is_ca = datetime.now(UTC), ca_key is None
+    now = datetime.now(UTC)
+    is_ca = ca_key is None
     key_usage = x509.KeyUsage(
         digital_signature=True,
         key_cert_sign=is_ca,

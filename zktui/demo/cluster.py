@@ -132,10 +132,14 @@ class DemoCluster:
         on_progress: Callable[[str], None] | None = None,
     ) -> None:
         self.store = ObjectStore()
-        self._node_count, self._member_count, self._keep_dir = nodes, members, keep_dir
+        self._node_count = nodes
+        self._member_count = members
+        self._keep_dir = keep_dir
         self._on_progress = on_progress or _ignore_progress
-        self._fake_pod_count, self._isolation = fake_pods, isolation
-        self._heartbeat_seconds, self._names = heartbeat_seconds, names
+        self._fake_pod_count = fake_pods
+        self._isolation = isolation
+        self._heartbeat_seconds = heartbeat_seconds
+        self._names = names
         self._controller_tasks: list[asyncio.Task[None]] = []
         self._state_dir: StateDir | None = None
         self._supervisor = ProcessSupervisor()
@@ -198,11 +202,20 @@ class DemoCluster:
         self._network = ClusterNetwork(root / "run")
         events = EventRecorder(self.store)
         sandbox = await self._select_isolation(root, distribution)
-        deps = KubeletDeps(self.store, events, self._network, self._supervisor, distribution, root, sandbox)
+        deps = KubeletDeps(
+            store=self.store,
+            events=events,
+            network=self._network,
+            supervisor=self._supervisor,
+            distribution=distribution,
+            root=root,
+            sandbox=sandbox,
+        )
         self._kubelet = Kubelet(deps)
         self._server = ApiServer(self.store, self._kubelet)
         self._populate(self._network)
         self._kubelet.start()
+
         controllers: list[Controller] = [
             controller_class(self.store, events)
             for controller_class in (
@@ -226,7 +239,15 @@ class DemoCluster:
         )
         controllers.append(self._clients)
         self._controller_tasks = [asyncio.ensure_future(controller.run()) for controller in controllers]
-        node_faults = NodeFaults(self.store, events, self._kubelet, self._network, KUBELET_VERSION, self._names)
+
+        node_faults = NodeFaults(
+            self.store,
+            events,
+            kubelet=self._kubelet,
+            network=self._network,
+            kubelet_version=KUBELET_VERSION,
+            names=self._names,
+        )
         self._faults = FaultManager(self.store, self._kubelet, self._server, nodes=node_faults, clients=self._clients)
         self._server.control_handler = make_fault_handler(self._faults)
         await self._server.start()
@@ -259,6 +280,7 @@ class DemoCluster:
         self.store.create(
             "storageclasses.storage.k8s.io", {"metadata": {"name": STORAGE_CLASS, "annotations": annotations}, **body}
         )
+
         if self._fake_pod_count:
             create_fake_pods(self.store, self._node_count, self._fake_pod_count, self._names)
         if self._member_count:
@@ -279,6 +301,7 @@ class DemoCluster:
             await self._clients.close()
         if self._server is not None:
             await self._server.stop()
+
         for task in self._controller_tasks:
             task.cancel()
         await asyncio.gather(*self._controller_tasks, return_exceptions=True)
@@ -289,7 +312,12 @@ class DemoCluster:
             self._network.close()
         if self._state_dir is not None:
             self._state_dir.close()
-        self._controller_tasks, self._server, self._kubelet, self._network, self._state_dir = [], None, None, None, None
+
+        self._controller_tasks = []
+        self._server = None
+        self._kubelet = None
+        self._network = None
+        self._state_dir = None
         self._kubeconfigs = []
 
     # -- public helpers --------------------------------------------------------------------------------

@@ -46,10 +46,12 @@ def call_fault_api(kubeconfig: Path, body: JsonObject | None = None) -> JsonObje
         raise FaultApiError(f"cannot read {kubeconfig}: {exc.strerror}. {KUBECONFIG_HINT}") from exc
     if (url.scheme, url.hostname) != ("https", "127.0.0.1"):
         raise FaultApiError(f"{kubeconfig} does not point to a demo cluster, so nothing was sent. {KUBECONFIG_HINT}")
+
     data = None if body is None else json.dumps(body).encode()
     headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
     request = urllib.request.Request(cluster["server"] + CONTROL_PATH, data=data, headers=headers)  # noqa: S310
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+
     try:
         with opener.open(request, timeout=30) as reply:
             return json.load(reply)

@@ -20,7 +20,8 @@ def write(path: Path, kubeconfig: JsonObject) -> str:
 
     Raise `NotWritableError` on failure, or if the file exists and points to another cluster.
     """
-    temp_path, text = path.parent / f".{path.name}.new", yaml.safe_dump(kubeconfig, sort_keys=False)
+    temp_path = path.parent / f".{path.name}.new"
+    text = yaml.safe_dump(kubeconfig, sort_keys=False)
     try:
         if path.exists() and not _can_overwrite(path.read_text()):
             raise NotWritableError(

@@ -40,8 +40,12 @@ class NodeFaults:
         kubelet_version: str,
         names: NameScheme = DEFAULT_NAMES,
     ) -> None:
-        self._store, self._events, self._kubelet, self._network = store, events, kubelet, network
-        self._kubelet_version, self._names = kubelet_version, names
+        self._store = store
+        self._events = events
+        self._kubelet = kubelet
+        self._network = network
+        self._kubelet_version = kubelet_version
+        self._names = names
         self._reboots: dict[str, _PendingBoot] = {}
         self._replacements: dict[str, _PendingBoot] = {}
         """The replacements that have not joined yet, by the name of the deleted node."""

@@ -90,7 +90,7 @@ class ZktuiApp(OrderedKeysApp):
         self.painter = Painter(session.store, lambda: self._catch_errors("evaluate the newest view"))
         self.short_names = ShortNames()
         """See `get_short_names`."""
-        self.context_name = session.context.context
+        self.context_name = session.context.name
         self.context_names = ShortNames((self.context_name, *session.context.contexts))
         """See `get_context_names`."""
         self.painter.subscribe(self._collect_names)

@@ -62,11 +62,11 @@ def make_world(run, names=None, members=3, modes=None):
     world.store.apply((ConfigUpdate(world.key, replace(config, servers=servers), "", NOW),))
     replies = {}
     for pod in (pod for node in run.nodes for pod in node.pods if pod.member):
-        ordinal = int(pod.pod.name.rpartition("-")[2])
+        ordinal = int(pod.key.name.rpartition("-")[2])
         if pod.step is PodStep.TERMINATING:
             world.upsert(SourceKind.PODS, replace(get_pod(world, ordinal), deleting_since=TIMESTAMP - 8))
         elif pod.step.is_deleted:
-            world.remove(SourceKind.PODS, pod.pod.uid)
+            world.remove(SourceKind.PODS, pod.key.uid)
         if pod.step.is_deleted and pod.step is not PodStep.DELETED:
             uid = pod.successor.uid if pod.successor else f"uid-new-{ordinal}"
             phase = "Pending" if pod.step is PodStep.UNSCHEDULABLE else "Running"

@@ -115,7 +115,7 @@ async def test_cause_of_a_missing_member_is_in_the_headline_and_nowhere_else() -
 async def test_many_other_pods_are_counted() -> None:
     pod = run_states.make_drained_pods()[0]
     steps = [PodStep.DELETED] * 10 + [PodStep.TERMINATING] * 30
-    pods = tuple(replace(pod, pod=pod.pod._replace(name=f"web-{n}"), step=step) for n, step in enumerate(steps))
+    pods = tuple(replace(pod, key=pod.key._replace(name=f"web-{n}"), step=step) for n, step in enumerate(steps))
     text = read_details(run_states.make_run_at_node_3(NodeStep.DRAIN, pods))
     assert "10 of 40" in text
     assert text.count("shop/web-") == 3

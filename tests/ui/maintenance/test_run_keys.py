@@ -264,6 +264,6 @@ def test_events_and_log_lines_are_in_time_order_and_start_with_the_run():
 
     events = make_feed((400.0, "old probe"), (1000.0, "first"), (1004.0, "third"))
     log = make_feed((999.0, "old line"), (1002.5, "second"), (1004.5, "fourth"))
-    activity = pod_activity.PodActivity(STATES["scheduled"]().node.pods[-1].pod, events, log)
+    activity = pod_activity.PodActivity(STATES["scheduled"]().node.pods[-1].key, events, log)
     rows = pod_activity.build_rows(activity, 1000.4, 80, 10, ShortNames())
     assert [row.head.plain.split()[-1] for row in rows] == ["first", "second", "third", "fourth"]

@@ -58,7 +58,7 @@ def check_members(view, world, seen):
     for ensemble in view.ensembles:
         w, quorum, chips = worlds[ensemble.key], ensemble.quorum, ensemble.chips
         serving = {pod.name: pod.uid for pod in w.list_members() if w.get_report(pod).mode.is_serving}
-        up, evicted = {chip.name for chip in chips if chip.is_up}, {m.pod.pod.uid for m in view.moves}
+        up, evicted = {chip.name for chip in chips if chip.is_up}, {m.pod.key.uid for m in view.moves}
         assert {name for name, uid in serving.items() if uid not in evicted} <= up <= set(serving)
         assert len({chip.name for chip in chips}) == len(chips)
         assert sum(chip.is_up and chip.is_voter for chip in chips) == quorum.serving
@@ -71,7 +71,7 @@ def check_members(view, world, seen):
             seen["no quorum"] += 1
             assert view.headline.label == "NO QUORUM"
         for move in (move for move in view.moves if move.pod.ensemble == ensemble.key):
-            is_replacement_up = serving.get(move.name) not in (None, move.pod.pod.uid)
+            is_replacement_up = serving.get(move.name) not in (None, move.pod.key.uid)
             if move.status is not MoveStatus.REJOINED:
                 assert (move.status is MoveStatus.UP) is is_replacement_up
                 assert next(chip for chip in chips if chip.name == move.name).is_moving

@@ -179,13 +179,13 @@ def make_random_options(rng):
 
 
 async def test_command_line_parses_back_to_the_same_run(world, session):
-    context = dataclasses.replace(session.context, context="team's prod", kubeconfig="/a b/config:/c")
+    context = dataclasses.replace(session.context, name="team's prod", kubeconfig="/a b/config:/c")
     session, parser, rng = dataclasses.replace(session, context=context), build_parser(), random.Random(1)
     for _ in range(300):
         options, note = make_random_options(rng), rng.choice(["", "--yes", "ann's $(disk)"])
         _, *words = shlex.split(format_command_line(session, world.key, ["node-1"], options, note))
         args = parser.parse_args(words)
         request = build_request(args)
-        assert (args.kubeconfig, args.context, args.ensemble) == (context.kubeconfig, context.context, "default/zk")
+        assert (args.kubeconfig, args.context, args.ensemble) == (context.kubeconfig, context.name, "default/zk")
         assert (request.nodes, request.note, request.yes) == (("node-1",), note, False)
         assert resolve_options(replace(request, plan_only=True), 1) == options

@@ -45,5 +45,5 @@ def test_conflict_or_malformed_name_is_usage_error(settings: Settings, name: str
 
 def test_child_process_gets_the_flags_as_they_were_given() -> None:
     settings = resolve_target(Settings(all_namespaces=True, ensemble="a/zk"))
-    context = ClusterContext(context="", cluster="", server="", user="", namespace="a")
+    context = ClusterContext(name="", cluster="", server="", user="", namespace="a")
     assert settings.to_flags(context) == ["--ensemble=a/zk", "--all-namespaces"]

@@ -260,7 +260,7 @@ class Case:
         is_member = name.startswith("zk-")
         pod = PodRun(self.get_pod(name).key, is_member, step, self.ensemble.key if is_member else None, **fields)
         pods = next((node.pods for node in self.node_runs if node.name == on), ())
-        return self.at(name=on, pods=tuple({p.pod.name: p for p in (*pods, pod)}.values()))
+        return self.at(name=on, pods=tuple({p.key.name: p for p in (*pods, pod)}.values()))
 
     def planned_for(self, *nodes, name="zk-0"):
         """Let the plan say that the member fits on these nodes."""

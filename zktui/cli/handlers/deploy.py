@@ -118,7 +118,7 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
 async def _confirm_deploy(session: Session, deployment: DeployPlan, options: ChangeOptions) -> bool:
     objects = format_count(deployment.change_count, "object")
     namespace = sanitize(deployment.spec.namespace)
-    question = f"Apply {objects} in namespace {namespace} of context {sanitize(session.context.context)}?"
+    question = f"Apply {objects} in namespace {namespace} of context {sanitize(session.context.name)}?"
     return await confirm_change(question, options)
 
 

@@ -166,7 +166,7 @@ async def _confirm_plan(plan: Plan) -> bool:
 
     names = sanitize(summarize_names(node.name for node in plan.nodes))
     context = command_hints.get_cluster_context()
-    location = f" in context {sanitize(context.context)}" if context is not None and context.context else ""
+    location = f" in context {sanitize(context.name)}" if context is not None and context.name else ""
     action = " and run the --exec command" if plan.options.exec is not None else ""
     echo(f"\nDrain {names}{location}{action}? Type yes to start: ")
     return (await read_line() or "").strip().lower() == "yes"

@@ -82,7 +82,7 @@ class PlainShell:
         """Run until `quit`, the end of the input, or Ctrl-C, and return the exit code."""
         session = self._session
         mode = ", read-only" if session.settings.read_only else ""
-        echo(sanitize(f"Context {session.context.context}{mode}."))
+        echo(sanitize(f"Context {session.context.name}{mode}."))
         await wait_for_sync(session, "missing data is shown as unknown")
         await wait_for_fresh_view(session)
         self._print_changes(prefix="")

@@ -58,14 +58,14 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
     run = await _find_run(session, request)
     if run is None:
         report = echo if request.output == "text" else warn
-        report(f"No unfinished runs in context {sanitize(session.context.context)}.")
+        report(f"No unfinished runs in context {sanitize(session.context.name)}.")
         return EXIT_OK
     _check_resumable(run, request)
 
     if request.output == "text":
         _print_run(session, run, request)
-    confirmation = request.confirmation or await _prompt_takeover(run, session.context.context)
-    if not request.yes and not confirmation and not await _confirm(run, request, session.context.context):
+    confirmation = request.confirmation or await _prompt_takeover(run, session.context.name)
+    if not request.yes and not confirmation and not await _confirm(run, request, session.context.name):
         warn("Canceled. Nothing was changed.")
         return EXIT_FAILED
 
@@ -118,11 +118,11 @@ def _check_absent_run(overview: UnfinishedOverview, request: ResumeRequest) -> N
     Raises BlockedError if the run is known to be in another cluster. If some reads failed, its absence proves nothing,
     and this raises BlockedError or NotPermittedError.
     """
-    context = sanitize(overview.context.context)
+    context = sanitize(overview.context.name)
     journal_runs = [run for run in overview.journal_runs if request.run in ("", run.run_id)]
     remote_run = next((run for run in journal_runs if not run.in_this_cluster), None)
     if remote_run is not None:
-        location = f"context {remote_run.context.context}" if remote_run.context is not None else "another cluster"
+        location = f"context {remote_run.context.name}" if remote_run.context is not None else "another cluster"
         command = remote_run.connection_flags.format_zktui(
             request.verb, remote_run.run_id, namespace=remote_run.namespace
         )

@@ -205,7 +205,7 @@ def format_status(run: Run) -> list[str]:
         for pod_run in run.node.pods:
             closed = [gate for gate in pod_run.gates if not gate.is_open]
             if pod_run.step is PodStep.GATE and closed:
-                return _format_closed_gates(run.plan.name_pod(pod_run.pod), closed)
+                return _format_closed_gates(run.plan.name_pod(pod_run.key), closed)
     return [sanitize(run.message)]
 
 

@@ -112,7 +112,7 @@ def _format_nodes(names: Sequence[str]) -> str:
 
 def _format_context(report: RunReport) -> str:
     context = parse_context(report.plan)
-    return "unknown" if context is None else context.context
+    return "unknown" if context is None else context.name
 
 
 def _encode_run(run: PastRun) -> dict[str, JsonValue]:
@@ -120,7 +120,7 @@ def _encode_run(run: PastRun) -> dict[str, JsonValue]:
     context = parse_context(report.plan) if report else None
     return {
         "run": run.id,
-        "context": context.context if context else None,
+        "context": context.name if context else None,
         "server": context.server if context else None,
         "status": run.status,
         "who": report.user if report else None,

@@ -114,11 +114,15 @@ def _report_problems(view: ClusterView, denied: Sequence[str]) -> int:
 
 
 async def _recount_clients(session: Session, view: ClusterView) -> ClusterView:
-    async def recount(ensemble: EnsembleView) -> EnsembleView:
-        counts = (recount_clients(session.members, session.clock, ensemble.ensemble, m) for m in ensemble.members)
+    async def recount(ensemble_view: EnsembleView) -> EnsembleView:
+        counts = (
+            recount_clients(session.members, session.clock, ensemble_view.ensemble, m) for m in ensemble_view.members
+        )
         reports = await asyncio.gather(*counts)
-        members = (replace(member, report=report) for member, report in zip(ensemble.members, reports, strict=True))
-        return replace(ensemble, members=tuple(members))
+        members = (
+            replace(member, report=report) for member, report in zip(ensemble_view.members, reports, strict=True)
+        )
+        return replace(ensemble_view, members=tuple(members))
 
     return replace(view, ensembles=tuple(await asyncio.gather(*map(recount, view.ensembles))))
 
@@ -167,12 +171,12 @@ def _print_status(view: ClusterView, session: Session, output: str, explanation:
         echo(text if explanation is None else f"{text}\n\n{explanation.format_text(view)}")
 
 
-async def _find_permission_error(session: Session, ensemble: EnsembleView) -> str:
+async def _find_permission_error(session: Session, ensemble_view: EnsembleView) -> str:
     """Return the server's error if members are unreachable because the user may not port-forward, otherwise ""."""
-    errors = [member.report.error for member in ensemble.members if _has_transport_error(member)]
+    errors = [member.report.error for member in ensemble_view.members if _has_transport_error(member)]
     if not errors:
         return ""
-    namespace = ensemble.ensemble.namespace
+    namespace = ensemble_view.ensemble.namespace
     replies = [await session.cluster.check_access(verb, "pods", namespace, "portforward") for verb in ("get", "create")]
     return errors[0] if any(isinstance(reply, Success) and not reply.value for reply in replies) else ""
 
@@ -275,7 +279,7 @@ def _is_polled(ensemble: EnsembleView) -> bool:
 
 def build_no_ensemble_error(session: Session) -> ZktuiError:
     """Return the error that explains why no ensemble was found: no permission, no response, or no ZooKeeper."""
-    context = session.context.context
+    context = session.context.name
     for freshness in session.store.get_view().sources.values():
         if freshness.state is SourceState.DENIED:
             return NotPermittedError(
@@ -309,7 +313,7 @@ def build_status_document(view: ClusterView, session: Session) -> JsonObject:
     return {
         "apiVersion": "zktui/v1",
         "kind": "Status",
-        "context": session.context.context,
+        "context": session.context.name,
         "ensembles": [_build_ensemble_document(ensemble, view) for ensemble in view.ensembles],
         "nodes": [_build_node_document(node) for node in view.nodes] if nodes_known else None,
         "stale": [kind.value for kind in view.list_stale_sources()],
@@ -392,7 +396,7 @@ def _build_node_document(node: Node) -> JsonObject:
 
 def _format_status(view: ClusterView, session: Session) -> str:
     blocks = [_format_ensemble(ensemble, view) for ensemble in view.ensembles]
-    return "\n\n".join([f"context {sanitize(session.context.context)}", *blocks])
+    return "\n\n".join([f"context {sanitize(session.context.name)}", *blocks])
 
 
 def _format_ensemble(view: EnsembleView, cluster_view: ClusterView) -> str:
@@ -589,17 +593,19 @@ async def _add_causes(session: Session, view: ClusterView) -> ClusterView:
     """Return the view with the causes in members' notes and in `creation_failures`. Healthy members cost no request."""
     if find_list_failure(view, SourceKind.PODS) is not None or all(map(_is_healthy, view.ensembles)):
         return view
-    from zktui.core.diagnosis.absences import (
+    from zktui.core.diagnosis.absences import (  # noqa: PLC0415 - keeps `status` fast
         CauseFinder,
         add_notes,
-        find_absences,  # noqa: PLC0415 - keeps `status` fast
+        find_absences,
     )
 
     finder = CauseFinder(session.logs, session.clock, session.objects, session.cluster)
 
-    async def explain(ensemble: EnsembleView) -> EnsembleView:
-        causes = await finder.explain_all(find_absences(ensemble.ensemble, ensemble.members, ensemble.config))
+    async def explain(ensemble_view: EnsembleView) -> EnsembleView:
+        causes = await finder.explain_all(
+            find_absences(ensemble_view.ensemble, ensemble_view.members, ensemble_view.config)
+        )
         failures = tuple((entry.absence.name, entry.cause) for entry in causes if entry.absence.pod is None)
-        return replace(ensemble, members=add_notes(ensemble.members, causes), creation_failures=failures)
+        return replace(ensemble_view, members=add_notes(ensemble_view.members, causes), creation_failures=failures)
 
     return replace(view, ensembles=tuple(await asyncio.gather(*map(explain, view.ensembles))))

@@ -115,7 +115,7 @@ async def read_detection_report(session: Session) -> DetectionReport:
 
     unused_rules: list[str] = []
     for rule in session.config.rules:
-        if rule.matches_context(session.context.context) and not any(rule.covers(*key) for key in samples):
+        if rule.matches_context(session.context.name) and not any(rule.covers(*key) for key in samples):
             unused_rules.append(rule.override.sources[0])
     return DetectionReport(config_file, workloads, tuple(unused_rules))
 
@@ -283,14 +283,14 @@ def _build_pod_document(pod: Pod, members_by_uid: Mapping[str, _ListedMember]) -
     """Return the detection details of a pod. A member's other fields are in its ensemble's document."""
     if pod.uid not in members_by_uid:
         return {"pod": pod.name, "uid": pod.uid, "ensemble": None}
-    ensemble, member = members_by_uid[pod.uid]
-    voter_view = _get_voter_view(ensemble, member)
+    ensemble_view, member = members_by_uid[pod.uid]
+    voter_view = _get_voter_view(ensemble_view, member)
     return {
         "pod": pod.name,
         "uid": pod.uid,
-        "ensemble": ensemble.ensemble.name,
-        "clientPort": ensemble.ensemble.get_owner_group(pod).client_port,
-        "myidKnownBy": _get_id_source(ensemble, member),
+        "ensemble": ensemble_view.ensemble.name,
+        "clientPort": ensemble_view.ensemble.get_owner_group(pod).client_port,
+        "myidKnownBy": _get_id_source(ensemble_view, member),
         "votersKnownBy": voter_view.source or None,
         "votersUnknown": voter_view.error or None,
     }

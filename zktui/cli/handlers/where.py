@@ -61,7 +61,7 @@ async def _watch_leases(session: Session, overview: UnfinishedOverview) -> Unfin
 
 def format_overview(overview: UnfinishedOverview, timestamp: float, view: ClusterView | None = None) -> str:
     """Format the whole overview. `timestamp` is the current Unix time, and `view` tells which members are up."""
-    blocks = [f"context {sanitize(overview.context.context)}"]
+    blocks = [f"context {sanitize(overview.context.name)}"]
     blocks += [format_unfinished_drill(drill) for drill in overview.drills]
     for run in overview.runs:
         blocks.append(format_document(build_unfinished_document(run, timestamp, view)))
@@ -151,7 +151,7 @@ def build_overview_document(overview: UnfinishedOverview) -> JsonObject:
     return {
         "apiVersion": "zktui/v1",
         "kind": "Where",
-        "context": overview.context.context,
+        "context": overview.context.name,
         "runs": [_build_run_document(run) for run in overview.runs],
         "remembered": [_build_journal_run_document(run) for run in overview.journal_runs],
         "cordoned": None if cordoned is None else [_build_cordon_document(node) for node in cordoned],
@@ -182,7 +182,7 @@ def _build_journal_run_document(run: JournaledRun) -> JsonObject:
     return {
         "run": run.run_id,
         "status": run.status.value,
-        "context": context.context if context is not None else None,
+        "context": context.name if context is not None else None,
         "server": context.server if context is not None else None,
         "here": run.in_this_cluster,
         "namespace": run.namespace,

@@ -55,7 +55,7 @@ class ClusterConnection:
         self.context: ClusterContext = endpoint.context
         self.connection_flags: ConnectionFlags = endpoint.connection_flags
         """The flags that a command line needs to reach this cluster."""
-        self._rules = tuple(rule for rule in rules if rule.matches_context(self.context.context))
+        self._rules = tuple(rule for rule in rules if rule.matches_context(self.context.name))
         self.cluster = HttpKubeClient(self._transport, self._rules, self._make_watch)
         self.event_recorder = HttpEventRecorder(self._transport)
         self.logs = PodLogSource(self._transport)
@@ -110,7 +110,7 @@ class ClusterConnection:
     def _build_connection_hint(self) -> str:
         proxy = self._endpoint.proxy
         suspects = f"the proxy ({proxy.source}), the network" if proxy else "the network"
-        context = self.context.context
+        context = self.context.name
         return f"Nothing was changed. Check {suspects} and context {context}, or select another with --context."
 
     def create_sources(self, namespace: str | None) -> tuple[DeltaSource, ...]:

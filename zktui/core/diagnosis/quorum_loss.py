@@ -209,19 +209,19 @@ def _list_voters(ensemble: EnsembleView) -> list[Member]:
     return [member for member in members if member.myid is None or member.myid in ids]
 
 
-def _iter_missing_voters(ensemble: EnsembleView) -> Iterator[_DownVoter]:
+def _iter_missing_voters(ensemble_view: EnsembleView) -> Iterator[_DownVoter]:
     """Yield the voters without a pod: by the running configuration, or else by the StatefulSet's replicas."""
-    if ensemble.config is not None:
-        remote_ids = {voter.server.myid for voter in ensemble.remote_voters}
-        for server in find_voters_without_pod(ensemble.members, ensemble.config):
+    if ensemble_view.config is not None:
+        remote_ids = {voter.server.myid for voter in ensemble_view.remote_voters}
+        for server in find_voters_without_pod(ensemble_view.members, ensemble_view.config):
             if server.myid not in remote_ids:
                 is_address = ":" in server.host or server.host.replace(".", "").isdecimal()
                 name = f"server {server.myid}" if is_address else server.host.partition(".")[0]
                 yield _DownVoter(LossCause.NO_POD, name, server.myid)
         return
 
-    present = {member.pod.name for member in ensemble.members}
-    owners = [group.statefulset for group in ensemble.ensemble.parts if group.is_statefulset]
+    present = {member.pod.name for member in ensemble_view.members}
+    owners = [group.statefulset for group in ensemble_view.ensemble.parts if group.is_statefulset]
     for owner in owners:
         for ordinal in range(owner.first_ordinal, owner.first_ordinal + owner.replicas):
             name = f"{owner.name}-{ordinal}"
@@ -229,7 +229,7 @@ def _iter_missing_voters(ensemble: EnsembleView) -> Iterator[_DownVoter]:
                 yield _DownVoter(LossCause.NO_POD, name)
 
 
-def _find_cause(member: Member, ensemble: EnsembleView, view: ClusterView) -> LossCause | None:
+def _find_cause(member: Member, ensemble_view: EnsembleView, view: ClusterView) -> LossCause | None:
     """Return why the member is down, or None if it responds or nothing shows that it is down."""
     pod = member.pod
     is_unreachable = member.role is ServerMode.UNREACHABLE
@@ -250,7 +250,7 @@ def _find_cause(member: Member, ensemble: EnsembleView, view: ClusterView) -> Lo
     if not is_unreachable:
         return None
 
-    started_at = pod.get_start_time(ensemble.ensemble.get_owner_group(pod).container)
+    started_at = pod.get_start_time(ensemble_view.ensemble.get_owner_group(pod).container)
     is_new = started_at is not None and view.timestamp - started_at < STARTUP_SECONDS and not pod.ready
     # A server that is starting refuses connections, whereas requests to a hung one time out.
     return LossCause.STARTING if is_new and not member.report.has_timed_out else LossCause.UNRESPONSIVE
@@ -314,7 +314,7 @@ def _join_with_verb(names: Sequence[str]) -> str:
     return f"{summarize_names(names)} {verb}"
 
 
-def _describe_remedy(voter: _DownVoter, ensemble: EnsembleView, view: ClusterView) -> str:
+def _describe_remedy(voter: _DownVoter, ensemble_view: EnsembleView, view: ClusterView) -> str:
     name = voter.name
     match voter.cause:
         case LossCause.STARTING:
@@ -332,21 +332,21 @@ def _describe_remedy(voter: _DownVoter, ensemble: EnsembleView, view: ClusterVie
         case LossCause.NODE_DOWN if voter.pod is not None:
             return f"Restore node {voter.pod.node}."
         case LossCause.NO_POD:
-            return f"Check the replicas and events of {join_names(ensemble.ensemble.owner_names)}."
+            return f"Check the replicas and events of {join_names(ensemble_view.ensemble.owner_names)}."
         case _:
             return f"Check the events of pod {name}."
 
 
-def _format_command(voter: _DownVoter, ensemble: EnsembleView) -> str:
+def _format_command(voter: _DownVoter, ensemble_view: EnsembleView) -> str:
     pod = voter.pod
     kubectl = command_hints.format_kubectl
     if pod is None:
-        return kubectl("describe", ensemble.ensemble.owner_names[0], namespace=ensemble.ensemble.namespace)
+        return kubectl("describe", ensemble_view.ensemble.owner_names[0], namespace=ensemble_view.ensemble.namespace)
     if voter.cause is LossCause.NODE_DOWN:
         return kubectl("describe", "node", pod.node)
     if voter.cause not in (LossCause.STARTING, LossCause.UNRESPONSIVE, LossCause.CRASHED, LossCause.NO_LEADER):
         return kubectl("describe", "pod", pod.name, namespace=pod.namespace)
 
     previous = ["--previous"] if voter.cause is LossCause.CRASHED and pod.restarts else []
-    container = ensemble.ensemble.get_log_container(pod)
+    container = ensemble_view.ensemble.get_log_container(pod)
     return kubectl("logs", pod.name, "-c", container, "--tail=100", *previous, namespace=pod.namespace)

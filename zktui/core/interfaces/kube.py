@@ -36,7 +36,7 @@ DEMO_CONTEXTS = frozenset(
 class ClusterContext:
     """The cluster that zktui is connected to, for the banner and for messages."""
 
-    context: str
+    name: str
     cluster: str
     server: str
     user: str

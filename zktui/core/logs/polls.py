@@ -16,7 +16,7 @@ _NO_DATA_TEXT = "Unable to read additional data from client"
 _ZERO_SESSION_PATTERN = re.compile(r"(?:, session =| sessionid) 0x0\b")
 _CHALLENGE_TEXT = "Exception reading or writing challenge"
 _EOF_TEXT = "java.io.EOFException"
-"""With `_CHALLENGE_TEXT`, this marks an empty connection to the election port, as `core.inspection.peer_connections` makes."""
+"""With `_CHALLENGE_TEXT`, this marks an empty connection to the election port, as `peer_connections` makes."""
 _TRACE_HEAD_PATTERN = re.compile(
     rf"{_CHALLENGE_TEXT}|Unexpected exception|caught end of stream exception|[Cc]lose of session 0x"
 )

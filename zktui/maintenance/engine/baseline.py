@@ -30,14 +30,14 @@ def record_baseline(ctx: StepContext) -> None:
         return
 
     baseline = node.baseline
-    has_evictions = any(pod.pod.uid in ctx.state.drain.evicted for pod in node.pods)
+    has_evictions = any(pod.key.uid in ctx.state.drain.evicted for pod in node.pods)
     is_intact = node.step.is_untouched and not has_evictions
     if baseline is None or (is_intact and node.health is None):
         baseline = _record_node(ctx, observed, pods)
 
     workloads = {workload.key: workload for workload in baseline.workloads}
     if NodeCheck.AGENTS in checks or NodeCheck.WORKLOADS in checks:
-        leaving = {pod.pod.uid for pod in node.pods if not pod.member and pod.step.awaits_eviction}
+        leaving = {pod.key.uid for pod in node.pods if not pod.member and pod.step.awaits_eviction}
         stable = _drop_crashing_pods(ctx, [pod for pod in pods if pod.uid in leaving])
         for workload in list_workloads(stable):
             workloads.setdefault(workload.key, workload)

@@ -167,12 +167,12 @@ def _override(ctx: StepContext, command: RunCommand) -> None:
         ctx.update_run(message="Nothing to override: that check is not failing")
     elif gate.final:
         ctx.update_run(message=f'Check "{gate.name.label}" cannot be overridden. {gate.evidence}')
-    elif command.confirmation != pod.pod.name:
-        ctx.update_run(message=f"Not overridden. Type the pod name, {pod.pod.name}, to confirm")
+    elif command.confirmation != pod.key.name:
+        ctx.update_run(message=f"Not overridden. Type the pod name, {pod.key.name}, to confirm")
     else:
-        text = f'Check "{gate.name.label}" overridden for {ctx.name_pod(pod.pod)} by {ctx.user}. {gate.evidence}'
-        ctx.record(JournalKind.OVERRIDE, text, pod.pod, {"gate": gate.name.value})
-        ctx.update_drain(overrides=ctx.state.drain.overrides | {(pod.pod.uid, gate.name)})
+        text = f'Check "{gate.name.label}" overridden for {ctx.name_pod(pod.key)} by {ctx.user}. {gate.evidence}'
+        ctx.record(JournalKind.OVERRIDE, text, pod.key, {"gate": gate.name.value})
+        ctx.update_drain(overrides=ctx.state.drain.overrides | {(pod.key.uid, gate.name)})
 
 
 def _find_gated_server(ctx: StepContext, name: str) -> PodRun | None:
@@ -183,7 +183,7 @@ def _find_gated_server(ctx: StepContext, name: str) -> PodRun | None:
     gated = [pod for pod in node.pods if pod.step is PodStep.GATE and pod.is_server]
     if not gated:
         return None
-    return next((pod for pod in gated if pod.pod.name == name), gated[0])
+    return next((pod for pod in gated if pod.key.name == name), gated[0])
 
 
 # --- skipping a node --------------------------------------------------------------------------------------------------
@@ -222,7 +222,7 @@ def advance_skip(ctx: StepContext) -> bool:
             ctx.update_requests(skipping="")
         return False
 
-    if node.health is None and not any(pod.pod.uid in ctx.state.drain.evicted for pod in node.pods):
+    if node.health is None and not any(pod.key.uid in ctx.state.drain.evicted for pod in node.pods):
         ctx.update_node(baseline=None)  # nothing was disturbed
     if node.step.is_untouched and not node.cordoned_by_us:
         ctx.enter_node_step(NodeStep.SKIPPED, "skipped on request")
@@ -245,5 +245,5 @@ def _skip_remaining_pods(ctx: StepContext) -> bool:
     track_sent_evictions(ctx)
     for pod in ctx.node.pods:
         if pod.step.awaits_eviction:
-            ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note="node skipped")
+            ctx.update_pod(pod.key.uid, step=PodStep.SKIPPED, gates=(), note="node skipped")
     return ctx.state.closing is not None or any(pod.step is PodStep.EVICT for pod in ctx.node.pods)

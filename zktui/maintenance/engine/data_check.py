@@ -24,9 +24,9 @@ def check_data(ctx: StepContext) -> None:
         if ensemble is None or pod.step in (PodStep.IGNORED, PodStep.SKIPPED):
             continue
         if pod.watermark is not None and _verify_replacement(ctx, ensemble, pod, pod.watermark):
-            ctx.update_pod(pod.pod.uid, watermark=None)
+            ctx.update_pod(pod.key.uid, watermark=None)
         else:
-            ctx.update_pod(pod.pod.uid, watermark=_update_watermark(ctx.snapshot, ensemble, pod))
+            ctx.update_pod(pod.key.uid, watermark=_update_watermark(ctx.snapshot, ensemble, pod))
 
 
 def _update_watermark(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: PodRun) -> Watermark | None:
@@ -34,7 +34,7 @@ def _update_watermark(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: PodRun
 
     The need is decided before the eviction, while the other members are undisturbed.
     """
-    original = next((p for p in snapshot.get_member_pods(ensemble) if p.uid == pod.pod.uid), None)
+    original = next((p for p in snapshot.get_member_pods(ensemble) if p.uid == pod.key.uid), None)
     if original is None or original.uid not in snapshot.reports:
         return pod.watermark
 
@@ -44,7 +44,7 @@ def _update_watermark(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: PodRun
 
 def _verify_replacement(ctx: StepContext, ensemble: Ensemble, pod: PodRun, before: Watermark) -> bool:
     """Fail the run if the replacement has lost data. Return False while no replacement is serving."""
-    for replacement in find_successors(pod.pod, pod.tracker, ctx.snapshot.get_member_pods(ensemble)):
+    for replacement in find_successors(pod.key, pod.tracker, ctx.snapshot.get_member_pods(ensemble)):
         report = ctx.snapshot.reports.get(replacement.uid)
         after = take_watermark(report) if report is not None else None
         if report is None or after is None:

@@ -54,9 +54,9 @@ def _set_cause(ctx: StepContext, pod: PodRun, cause: str) -> None:
         # The note of an unscheduled pod only repeats the scheduler's message.
         is_unscheduled = pod.successor is not None and not pod.successor_node
         state = "Pending" if is_unscheduled else pod.note
-        ctx.update_pod(pod.pod.uid, note=f"{state}: {cause}")
+        ctx.update_pod(pod.key.uid, note=f"{state}: {cause}")
     if cause != pod.cause:
-        ctx.update_pod(pod.pod.uid, cause=cause)
+        ctx.update_pod(pod.key.uid, cause=cause)
 
 
 def _describe_state(absence: Absence) -> str:
@@ -92,8 +92,8 @@ def _is_replacement(absence: Absence, evicted: PodRun) -> bool:
     if absence.pod is not None:
         return absence.pod.key == evicted.successor
     group = absence.owner_group
-    if evicted.successor is not None or group.namespace != evicted.pod.namespace:
+    if evicted.successor is not None or group.namespace != evicted.key.namespace:
         return False
     if group.is_statefulset:
-        return absence.name == evicted.pod.name
-    return evicted.pod.name.startswith(f"{group.name}-")
+        return absence.name == evicted.key.name
+    return evicted.key.name.startswith(f"{group.name}-")

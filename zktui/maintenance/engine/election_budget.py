@@ -46,7 +46,7 @@ def add_election_cost(ctx: StepContext, change: EvictPod, reply: Reply[object]) 
 
 def _list_remaining_uids(ctx: StepContext) -> list[str]:
     """Return the UIDs of the members still to be evicted, in order, with leaders last on each node."""
-    on_current_node = [pod.pod.uid for pod in ctx.node.pods if pod.member and pod.step.awaits_eviction]
+    on_current_node = [pod.key.uid for pod in ctx.node.pods if pod.member and pod.step.awaits_eviction]
     is_leader = partial(_is_leader, ctx)
     uids = sorted(on_current_node, key=is_leader)
 

@@ -59,7 +59,7 @@ def announce_first_eviction(ctx: StepContext) -> None:
         ordinary_pods.announce_evictions(ctx)
     elif waiting:
         servers = [pod for pod in waiting if not pod.member] or order_members(ctx, waiting)
-        lease_renewal.announce_intent(ctx, IntentVerb.EVICT, servers[0].pod.uid)
+        lease_renewal.announce_intent(ctx, IntentVerb.EVICT, servers[0].key.uid)
 
 
 def is_eviction_imminent(ctx: StepContext) -> bool:
@@ -71,7 +71,7 @@ def is_eviction_imminent(ctx: StepContext) -> bool:
 
 
 def _is_announced(ctx: StepContext, pod: PodRun) -> bool:
-    return ctx.state.intent == Intent(IntentVerb.EVICT, pod.pod.uid)
+    return ctx.state.intent == Intent(IntentVerb.EVICT, pod.key.uid)
 
 
 def _are_open(gates: Iterable[Gate]) -> bool:
@@ -109,9 +109,9 @@ def order_members(ctx: StepContext, members: list[PodRun]) -> list[PodRun]:
     def sort_key(pod: PodRun) -> tuple[bool, bool, bool, str]:
         planned = ctx.state.find_planned_member(pod, ctx.node.name)
         needs_uncordon = planned is not None and planned.placement.needs_uncordon
-        report = ctx.snapshot.reports.get(pod.pod.uid)
+        report = ctx.snapshot.reports.get(pod.key.uid)
         is_leader = report is not None and report.mode is ServerMode.LEADER
-        return needs_uncordon, is_leader, _may_be_voter(ctx, pod), pod.pod.name
+        return needs_uncordon, is_leader, _may_be_voter(ctx, pod), pod.key.name
 
     return sorted((pod for pod in members if pod.step.awaits_eviction), key=sort_key)
 
@@ -119,7 +119,7 @@ def order_members(ctx: StepContext, members: list[PodRun]) -> list[PodRun]:
 def _may_be_voter(ctx: StepContext, pod: PodRun) -> bool:
     ensemble = ctx.state.get_ensemble(pod.ensemble)
     members = ctx.snapshot.list_members(ensemble) if ensemble is not None else ()
-    server = next((member.server for member in members if member.pod.uid == pod.pod.uid), None)
+    server = next((member.server for member in members if member.pod.uid == pod.key.uid), None)
     return server is None or server.role is ServerRole.PARTICIPANT
 
 
@@ -146,11 +146,11 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
     run = ctx.run
     node = ctx.node
     request = replace(
-        build_gate_input(ctx, ensemble, pod.pod),
+        build_gate_input(ctx, ensemble, pod.key),
         node=node.name,
         planned=ctx.state.find_planned_member(pod, node.name),
-        moved=_list_moved_members(ctx, excluding=pod.pod),
-        last_rejection=ctx.state.drain.rejections.get(pod.pod.uid, NO_REJECTION),
+        moved=_list_moved_members(ctx, excluding=pod.key),
+        last_rejection=ctx.state.drain.rejections.get(pod.key.uid, NO_REJECTION),
         stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.is_on_last_node,
         left_cordoned=frozenset(n.name for n in run.nodes if n.step is NodeStep.LEFT_CORDONED),
     )
@@ -168,18 +168,18 @@ def _list_moved_members(ctx: StepContext, *, excluding: PodKey) -> tuple[MovedMe
     for pod in ctx.state.iter_pods():
         if not pod.member or pod.ensemble is None:
             continue
-        name = pod.pod.qualified_name
+        name = pod.key.qualified_name
         has_left = pod.step is PodStep.TERMINATING or pod.step.is_deleted
         if has_left and name != excluding.qualified_name:
             successor = pod.successor.uid if pod.successor is not None else ""
-            moved[pod.ensemble.uid, name] = MovedMember(pod.pod.name, pod.ensemble.uid, pod.step, successor)
+            moved[pod.ensemble.uid, name] = MovedMember(pod.key.name, pod.ensemble.uid, pod.step, successor)
     return tuple(moved.values())
 
 
 def _with_history(ctx: StepContext, pod: PodRun, gate: Gate, closed_since: float | None) -> Gate:
     if gate.status is GateStatus.OK:
         return gate
-    overridden = (pod.pod.uid, gate.name) in ctx.state.drain.overrides and not gate.final
+    overridden = (pod.key.uid, gate.name) in ctx.state.drain.overrides and not gate.final
     return replace(gate, closed_since=closed_since if closed_since is not None else ctx.now, overridden=overridden)
 
 
@@ -192,25 +192,25 @@ def update_gates(ctx: StepContext, pod: PodRun) -> bool:
     already_blocked = {gate.name for gate in pod.gates if gate.status is GateStatus.BLOCKED}
     for gate in closed:
         if gate.status is GateStatus.BLOCKED and gate.name not in already_blocked:
-            text = f'Eviction of {ctx.name_pod(pod.pod)} blocked by check "{gate.name.label}". {gate.evidence}'
-            ctx.record(JournalKind.GATE, text, pod.pod, {"gate": gate.name.value})
+            text = f'Eviction of {ctx.name_pod(pod.key)} blocked by check "{gate.name.label}". {gate.evidence}'
+            ctx.record(JournalKind.GATE, text, pod.key, {"gate": gate.name.value})
 
     ctx.update_pod(
-        pod.pod.uid, step=PodStep.GATE, gates=gates, note=note, outage_accepted=_is_outage_accepted(ctx, pod)
+        pod.key.uid, step=PodStep.GATE, gates=gates, note=note, outage_accepted=_is_outage_accepted(ctx, pod)
     )
     if closed:
-        ctx.set_message(f"Waiting to evict {ctx.name_pod(pod.pod)}. {closed[0].evidence}")
-        fail_on_pod_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.pod)}", closed[0].evidence)
+        ctx.set_message(f"Waiting to evict {ctx.name_pod(pod.key)}. {closed[0].evidence}")
+        fail_on_pod_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.key)}", closed[0].evidence)
     return not closed
 
 
 def _is_outage_accepted(ctx: StepContext, pod: PodRun) -> bool:
     """Return whether the member passes the quorum gate only by an override or by --accept-outage."""
     ensemble = ctx.state.get_ensemble(pod.ensemble)
-    if (pod.pod.uid, GateName.QUORUM) in ctx.state.drain.overrides:
+    if (pod.key.uid, GateName.QUORUM) in ctx.state.drain.overrides:
         return True
     accepts = ctx.run.plan.options.accept_outage
-    return accepts and ensemble is not None and is_unavoidable_outage(ctx.snapshot, ensemble, pod.pod.uid)
+    return accepts and ensemble is not None and is_unavoidable_outage(ctx.snapshot, ensemble, pod.key.uid)
 
 
 def can_start_drain(ctx: StepContext) -> bool:
@@ -229,8 +229,8 @@ def _choose_member(ctx: StepContext, ordered: list[PodRun]) -> PodRun | None:
     evictable = [pod for pod in ordered if _are_open(evaluate_member_gates(ctx, pod)) and can_retry(ctx, pod)]
     shown = evictable[0] if evictable else ordered[0]
     for other in ordered:
-        if other.pod != shown.pod and other.step is PodStep.GATE:
-            ctx.update_pod(other.pod.uid, step=PodStep.PENDING, gates=(), note="")
+        if other.key != shown.key and other.step is PodStep.GATE:
+            ctx.update_pod(other.key.uid, step=PodStep.PENDING, gates=(), note="")
 
     is_open = update_gates(ctx, shown)
     return shown if is_open and evictable else None
@@ -252,7 +252,7 @@ def _put_back_members(ctx: StepContext, members: list[PodRun]) -> None:
     """Withdraw the gates and the announcement of a member that has to wait for other pods after all."""
     for pod in members:
         if pod.step is PodStep.GATE:
-            ctx.update_pod(pod.pod.uid, step=PodStep.PENDING, gates=(), note="")
+            ctx.update_pod(pod.key.uid, step=PodStep.PENDING, gates=(), note="")
         if _is_announced(ctx, pod):
             ctx.update(intent=None)
 
@@ -267,8 +267,8 @@ def _evict_next_member(ctx: StepContext, members: list[PodRun]) -> None:
 
     first = ordered[0]
     # `first` still has the gates from before this snapshot.
-    if all(_are_open(pod.gates) for pod in ctx.node.pods if pod.pod == first.pod):
-        name = ctx.name_pod(first.pod)
+    if all(_are_open(pod.gates) for pod in ctx.node.pods if pod.key == first.key):
+        name = ctx.name_pod(first.key)
         ctx.set_message(f"Retrying the eviction of {name} shortly. Last reply: {first.last_reply}")
         fail_on_pod_timeout(ctx, first, f"to evict {name}")
 
@@ -284,9 +284,9 @@ def _evict_next_unknown_server(ctx: StepContext) -> None:
     if servers:
         first = _list_waiting_unknown_servers(ctx)[0]
         reason = first.note or first.last_reply or "not read yet"
-        ctx.set_message(f"Waiting for {ctx.name_pod(first.pod)} to be evicted: {reason}")
+        ctx.set_message(f"Waiting for {ctx.name_pod(first.key)} to be evicted: {reason}")
     for pod in servers:
-        fail_on_pod_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.pod)}")
+        fail_on_pod_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.key)}")
 
 
 def _list_waiting_unknown_servers(ctx: StepContext) -> list[PodRun]:
@@ -295,7 +295,7 @@ def _list_waiting_unknown_servers(ctx: StepContext) -> list[PodRun]:
 
 def _update_unknown_server_gate(ctx: StepContext, pod: PodRun) -> bool:
     """Store the gate that holds the server back, if any. Return whether it can be evicted."""
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
     if observed is None:
         return False
 
@@ -303,11 +303,11 @@ def _update_unknown_server_gate(ctx: StepContext, pod: PodRun) -> bool:
     # An override applies only to the server's own gate.
     gate = replace(gate, final=True) if gate is not None else unknown_servers.check_gate(ctx, pod)
     if gate is not None and not gate.is_open:
-        ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
+        ctx.update_pod(pod.key.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
         return False
 
     if pod.gates:
-        ctx.update_pod(pod.pod.uid, gates=(), note="")
+        ctx.update_pod(pod.key.uid, gates=(), note="")
     return True
 
 
@@ -339,20 +339,20 @@ def _check_node_and_budget(ctx: StepContext, pod: Pod) -> Gate | None:
 
 def _evict_once_announced(ctx: StepContext, pod: PodRun) -> None:
     """Announce the server's eviction in the Lease, or send it if the snapshot was read after that."""
-    if not lease_renewal.announce_intent(ctx, IntentVerb.EVICT, pod.pod.uid) or not _is_snapshot_uncached(ctx):
+    if not lease_renewal.announce_intent(ctx, IntentVerb.EVICT, pod.key.uid) or not _is_snapshot_uncached(ctx):
         return
     if pod.member:
         members_first.record_reason(ctx, pod)
 
     eviction = sent_evictions.begin_eviction(ctx, pod)
-    ctx.set_message(f"Evicting {ctx.name_pod(pod.pod)}")
-    text = ctx.run.message + describe_budget(ctx.snapshot, find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name))
-    ctx.send(eviction, JournalKind.EVICT, text, pod.pod)
+    ctx.set_message(f"Evicting {ctx.name_pod(pod.key)}")
+    text = ctx.run.message + describe_budget(ctx.snapshot, find_pod(ctx.snapshot, pod.key.uid, ctx.node.name))
+    ctx.send(eviction, JournalKind.EVICT, text, pod.key)
 
 
 def on_reply(ctx: StepContext, change: EvictPod, reply: Reply[EvictionReceipt]) -> None:
     """Apply the reply to a server's eviction. Nothing is sent until the next snapshot has been read."""
-    pod = next((p for p in ctx.node.pods if p.pod == change.pod), None)
+    pod = next((p for p in ctx.node.pods if p.key == change.pod), None)
     if pod is None:
         return
     result = classify_reply(reply, pod.attempts)

@@ -93,7 +93,7 @@ def _describe_symptom(ctx: StepContext) -> str:
 
     # Without a replacement pod, the only cause that is looked up is a FailedCreate Event.
     refused = next((pod for pod in ctx.node.pods if pod.cause and pod.successor is None), None)
-    return f"the API server refuses to create {ctx.name_pod(refused.pod)}" if refused is not None else ""
+    return f"the API server refuses to create {ctx.name_pod(refused.key)}" if refused is not None else ""
 
 
 def _missing_pod_reason(ctx: StepContext) -> str:
@@ -112,7 +112,7 @@ def _lost_quorum_reason(ctx: StepContext) -> str:
     for pod in unschedulable:
         quorum = ctx.state.observed.quorums.get(pod.ensemble) if pod.ensemble is not None else None
         if quorum is not None and quorum.health == QuorumHealth.NO_QUORUM and not quorum.late:
-            return f"quorum is lost, and {ctx.name_pod(pod.pod)} fits on no other node"
+            return f"quorum is lost, and {ctx.name_pod(pod.key)} fits on no other node"
     return ""
 
 
@@ -132,10 +132,10 @@ def _lasting_refusal_reason(ctx: StepContext) -> str:
 
     # The timeout of any of these would end the run with the node cordoned.
     leaving = (pod for pod in node.pods if not pod.step.is_finished and pod.step is not PodStep.PENDING)
-    is_timeout = any(has_timed_out(ctx, WaitKey(Awaited.POD_STEP, pod.pod.uid)) for pod in leaving)
+    is_timeout = any(has_timed_out(ctx, WaitKey(Awaited.POD_STEP, pod.key.uid)) for pod in leaving)
     if downtime < STRANDED_TIMEOUT and not is_timeout:
         return ""
-    name = ctx.name_pod(stranded.pod)
+    name = ctx.name_pod(stranded.key)
     return f"{describe_refusal(refused)}, and {name} fits on no other node. {describe_next_action(ctx, refused)}"
 
 
@@ -143,12 +143,12 @@ def _list_members_ahead(ctx: StepContext, refused: list[PodRun]) -> list[PodRun]
     """Return the members that have gone before the refused pods and have no new node yet."""
     would_go_first = all(find_refusing_budget(ctx, pod) is not None for pod in refused)
     members = (pod for pod in ctx.node.pods if pod.member and pod.step.is_possibly_down and not pod.successor_node)
-    return [member for member in members if would_go_first or member.pod.uid in ctx.state.drain.evicted]
+    return [member for member in members if would_go_first or member.key.uid in ctx.state.drain.evicted]
 
 
 def _needs_this_node(ctx: StepContext, member: PodRun) -> bool:
     """Return whether no other node can take the member. Until it has a replacement pod, that is a prediction."""
-    if member.step is PodStep.UNSCHEDULABLE or member.pod.uid in ctx.state.drain.stranded:
+    if member.step is PodStep.UNSCHEDULABLE or member.key.uid in ctx.state.drain.stranded:
         return True
     planned = ctx.state.find_planned_member(member, ctx.node.name)
     return planned is not None and planned.placement.needs_uncordon

@@ -77,7 +77,7 @@ def get_release_delay(ctx: StepContext) -> float:
 
 def _describe_hold(ctx: StepContext) -> str:
     """Describe the state of the held node, including members that wait for it and the autoscaler risk."""
-    waiting = [ctx.name_pod(pod.pod) for pod in ctx.node.pods if pod.step is PodStep.UNSCHEDULABLE]
+    waiting = [ctx.name_pod(pod.key) for pod in ctx.node.pods if pod.step is PodStep.UNSCHEDULABLE]
     verb = "is" if len(waiting) == 1 else "are"
     pending = f"{summarize_names(waiting)} {verb} Pending"
 

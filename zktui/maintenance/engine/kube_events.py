@@ -35,7 +35,7 @@ def build_events(before: MachineState, after: MachineState) -> tuple[EventSpec, 
 
 def _iter_node_events(before: MachineState, after: MachineState, old: NodeRun, new: NodeRun) -> Iterator[EventSpec]:
     members = [pod for pod in new.pods if pod.member]
-    names = ", ".join(pod.pod.name for pod in members)
+    names = ", ".join(pod.key.name for pod in members)
     run_label = f"run {after.run.id}"
 
     if _has_confirmed_cordon(after, new) and not _has_confirmed_cordon(before, old):
@@ -52,7 +52,7 @@ def _iter_node_events(before: MachineState, after: MachineState, old: NodeRun, n
         yield _build_node_event(new, REASON_UNCORDONED, f"Uncordoned by {run_label}")
 
     if new.step is NodeStep.VERIFIED and old.step is not NodeStep.VERIFIED:
-        placements = ", ".join(f"{pod.pod.name} on {pod.successor_node}" for pod in members if pod.successor_node)
+        placements = ", ".join(f"{pod.key.name} on {pod.successor_node}" for pod in members if pod.successor_node)
         serving = f"Maintenance complete; rejoined: {placements}" if placements else "Maintenance complete"
         yield _build_node_event(new, REASON_VERIFIED, f"{serving} ({run_label})")
         yield from _build_statefulset_events(

@@ -29,7 +29,7 @@ from zktui.maintenance.state.lease import (
 )
 from zktui.maintenance.state.lease_record import build_lease_annotations, encode_record, find_record_size_error
 from zktui.maintenance.state.run_history import archive_previous_run
-from zktui.maintenance.state.run_state import StepContext
+from zktui.maintenance.state.run_state import ForbiddenPeriod, StepContext
 from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
 
@@ -301,4 +301,4 @@ def _on_forbidden(ctx: StepContext, namespace: str, reason: str) -> None:
     if namespace not in ctx.state.leases.forbidden:
         retry = f"Retrying for {format_duration(FORBIDDEN_TIMEOUT)}, and making no changes meanwhile"
         ctx.note("lease-forbidden", f"{reason}. {retry}")
-    ctx.update_leases(forbidden={**ctx.state.leases.forbidden, namespace: (first, ctx.now)})
+    ctx.update_leases(forbidden={**ctx.state.leases.forbidden, namespace: ForbiddenPeriod(first, ctx.now)})

@@ -48,10 +48,10 @@ def admit_member(ctx: StepContext, member: PodRun) -> bool:
 
     obstacle = give_back.refusal_obstacle_reason(ctx)
     if not obstacle:
-        ctx.update_drain(stranded=ctx.state.drain.stranded | {member.pod.uid})
+        ctx.update_drain(stranded=ctx.state.drain.stranded | {member.key.uid})
         return True
 
-    name = ctx.name_pod(member.pod)
+    name = ctx.name_pod(member.key)
     reason = (
         f"Cannot drain {ctx.node.name}: {describe_refusal(refused)}. {name} keeps running, because it fits on no "
         f"other node and zktui could not give this one back: {obstacle}. {describe_next_action(ctx, refused)}"
@@ -65,7 +65,7 @@ def admit_member(ctx: StepContext, member: PodRun) -> bool:
 
 
 def _fits_elsewhere(ctx: StepContext, member: PodRun) -> bool:
-    observed = find_pod(ctx.snapshot, member.pod.uid, ctx.node.name)
+    observed = find_pod(ctx.snapshot, member.key.uid, ctx.node.name)
     if observed is None:
         return False
     return not find_placement(observed, build_scheduling_state(ctx.snapshot, drained=ctx.node.name)).needs_uncordon
@@ -75,5 +75,5 @@ def record_reason(ctx: StepContext, member: PodRun) -> None:
     """Journal why the member is about to be evicted before other pods, if it is."""
     refused = ctx.node.remaining_ordinary_pods
     if refused and not member.attempts:
-        text = f"{ctx.name_pod(member.pod)} goes first: {describe_refusal(refused)}, perhaps until it has left"
-        ctx.note(MEMBER_FIRST_CODE, text, member.pod, routine=True)
+        text = f"{ctx.name_pod(member.key)} goes first: {describe_refusal(refused)}, perhaps until it has left"
+        ctx.note(MEMBER_FIRST_CODE, text, member.key, routine=True)

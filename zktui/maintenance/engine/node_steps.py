@@ -243,8 +243,8 @@ def _refresh_pods(ctx: StepContext) -> bool:
 
 def _record_new_pods(ctx: StepContext, listing: PodListing) -> None:
     for pod in listing.new_pods:
-        text = f"{ctx.name_pod(pod.pod)} is new on {ctx.node.name} since the review, and will also be evicted"
-        ctx.note("new-pod", text, pod.pod, routine=not pod.is_server)
+        text = f"{ctx.name_pod(pod.key)} is new on {ctx.node.name} since the review, and will also be evicted"
+        ctx.note("new-pod", text, pod.key, routine=not pod.is_server)
 
 
 def _reorder_nodes(ctx: StepContext) -> bool:
@@ -397,7 +397,7 @@ def _enter_drain(ctx: StepContext) -> None:
     """Enter DRAIN and reset the gates that allowed the cordon. They are evaluated again for the first member."""
     for pod in ctx.node.pods:
         if pod.step is PodStep.GATE:
-            ctx.update_pod(pod.pod.uid, step=PodStep.PENDING, gates=(), note="", last_outcome=None)
+            ctx.update_pod(pod.key.uid, step=PodStep.PENDING, gates=(), note="", last_outcome=None)
     ctx.enter_node_step(NodeStep.DRAIN)
     ctx.update_drain(pods_listed=False)
 
@@ -451,9 +451,9 @@ def _skip_remaining_pods(ctx: StepContext) -> None:
     """Skip the pods not yet evicted, because the planned node no longer exists."""
     for pod in ctx.node.pods:
         if pod.step.awaits_eviction:
-            text = f"{ctx.name_pod(pod.pod)} not evicted: {describe_gone_node(ctx)}"
-            ctx.note("node-gone", text, pod.pod, routine=not pod.is_server)
-            ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=describe_gone_node(ctx))
+            text = f"{ctx.name_pod(pod.key)} not evicted: {describe_gone_node(ctx)}"
+            ctx.note("node-gone", text, pod.key, routine=not pod.is_server)
+            ctx.update_pod(pod.key.uid, step=PodStep.SKIPPED, gates=(), note=describe_gone_node(ctx))
 
 
 def _is_awaited(ctx: StepContext) -> bool:
@@ -607,7 +607,7 @@ def _enter_rejoin(ctx: StepContext) -> None:
 
     awaited = _list_awaited_pods(ctx)
     for pod in awaited:
-        ctx.start_wait(WaitKey(Awaited.POD_STEP, pod.pod.uid))  # the hold does not count toward its timeout
+        ctx.start_wait(WaitKey(Awaited.POD_STEP, pod.key.uid))  # the hold does not count toward its timeout
     if not awaited:
         _step_rejoin(ctx)  # all members have already rejoined
 
@@ -638,17 +638,17 @@ def _describe_rejoined(ctx: StepContext) -> str:
     rejoined = [pod for pod in ctx.node.pods if pod.member and pod.step is PodStep.REJOINED]
     if not rejoined:
         return ""
-    names = summarize_names(ctx.name_pod(pod.successor or pod.pod) for pod in rejoined)
+    names = summarize_names(ctx.name_pod(pod.successor or pod.key) for pod in rejoined)
     verb = "has" if len(rejoined) == 1 else "have"
     return f"; {names} {verb} rejoined"
 
 
 def _wait_for_rejoin(ctx: StepContext, pending: list[PodRun]) -> None:
     pod = pending[0]
-    status = f"{ctx.name_pod(pod.pod)} is {pod.note}" if pod.note else f"Waiting for {ctx.name_pod(pod.pod)} to rejoin"
+    status = f"{ctx.name_pod(pod.key)} is {pod.note}" if pod.note else f"Waiting for {ctx.name_pod(pod.key)} to rejoin"
     ctx.set_message(status)
     _offer_discard(ctx, pod)
-    fail_on_timeout(ctx, WaitKey(Awaited.POD_STEP, pod.pod.uid), f" waiting for {ctx.name_pod(pod.pod)} to rejoin")
+    fail_on_timeout(ctx, WaitKey(Awaited.POD_STEP, pod.key.uid), f" waiting for {ctx.name_pod(pod.key)} to rejoin")
 
 
 def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
@@ -659,11 +659,11 @@ def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
     gates: tuple[Gate, ...] = ()
     if action is not None:
         since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
-        reason = f"{ctx.name_pod(pod.pod)} is Pending: its volume is bound to a deleted node"
+        reason = f"{ctx.name_pod(pod.key)} is Pending: its volume is bound to a deleted node"
         gate = Gate.blocked_until(action, GateName.SCHEDULABLE, reason, ctx.snapshot.volumes.at)
         gates = (replace(gate, closed_since=since),)
     if gates != pod.gates:
-        ctx.update_pod(pod.pod.uid, gates=gates)
+        ctx.update_pod(pod.key.uid, gates=gates)
 
 
 _STEP_HANDLERS: dict[NodeStep, Callable[[StepContext], None]] = {

@@ -181,19 +181,19 @@ def _journal_uncordon(ctx: StepContext, observed: Node) -> None:
 
 
 def _track_pod(ctx: StepContext, pod: PodRun) -> None:
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
     ensemble_pods = _get_ensemble_pods(ctx, pod)
     is_running = observed is not None and not observed.is_terminating
     if pod.tracker is not None and is_running and ensemble_pods:
-        pod = ctx.update_pod(pod.pod.uid, tracker=record_siblings(pod.tracker, pod.pod, ensemble_pods))
+        pod = ctx.update_pod(pod.key.uid, tracker=record_siblings(pod.tracker, pod.key, ensemble_pods))
 
     if pod.step in (PodStep.PENDING, PodStep.GATE, PodStep.EVICT, PodStep.TERMINATING):
         if observed is None and _can_prove_deletion(ctx, pod):
             pod = _mark_deleted(ctx, pod)
         elif observed is not None and observed.is_terminating and pod.step is not PodStep.TERMINATING:
-            text = f"{ctx.name_pod(pod.pod)} is already terminating; no eviction needed"
-            ctx.note("already-terminating", text, pod.pod, routine=not pod.is_server)
-            ctx.update_pod(pod.pod.uid, step=PodStep.TERMINATING, gates=(), note="terminating")
+            text = f"{ctx.name_pod(pod.key)} is already terminating; no eviction needed"
+            ctx.note("already-terminating", text, pod.key, routine=not pod.is_server)
+            ctx.update_pod(pod.key.uid, step=PodStep.TERMINATING, gates=(), note="terminating")
 
     if pod.member and pod.step.is_deleted and pod.step is not PodStep.REJOINED:
         _track_successor(ctx, pod)
@@ -217,12 +217,12 @@ def _can_prove_deletion(ctx: StepContext, pod: PodRun) -> bool:
 
 
 def _mark_deleted(ctx: StepContext, pod: PodRun) -> PodRun:
-    was_evicted = pod.pod.uid in ctx.state.drain.evicted
-    text = f"Pod {ctx.name_pod(pod.pod)} deleted"
+    was_evicted = pod.key.uid in ctx.state.drain.evicted
+    text = f"Pod {ctx.name_pod(pod.key)} deleted"
     if not was_evicted:
         text += ", not by this run"
-    ctx.record(JournalKind.DELETED, text, pod.pod, {"evicted": was_evicted}, routine=was_evicted or not pod.is_server)
-    return ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, deleted_at=ctx.now, gates=(), note="")
+    ctx.record(JournalKind.DELETED, text, pod.key, {"evicted": was_evicted}, routine=was_evicted or not pod.is_server)
+    return ctx.update_pod(pod.key.uid, step=PodStep.DELETED, deleted_at=ctx.now, gates=(), note="")
 
 
 def _track_successor(ctx: StepContext, pod: PodRun) -> None:
@@ -233,7 +233,7 @@ def _track_successor(ctx: StepContext, pod: PodRun) -> None:
 
     successor = _choose_successor(ctx, pod, ensemble)
     if successor is None:
-        ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, successor=None, successor_node="", note="not recreated yet")
+        ctx.update_pod(pod.key.uid, step=PodStep.DELETED, successor=None, successor_node="", note="not recreated yet")
     elif not successor.node:
         _track_unscheduled(ctx, pod, successor)
     elif successor.node == ctx.node.name and ctx.node.step in _EMPTYING_STEPS and not is_node_gone(ctx):
@@ -252,7 +252,7 @@ def _choose_successor(ctx: StepContext, pod: PodRun, ensemble: Ensemble) -> Pod 
         was_chosen = pod.successor is not None and candidate.uid == pod.successor.uid
         return not was_chosen, candidate.is_terminating, candidate.created_at or 0.0
 
-    candidates = find_successors(pod.pod, pod.tracker, ctx.snapshot.get_member_pods(ensemble))
+    candidates = find_successors(pod.key, pod.tracker, ctx.snapshot.get_member_pods(ensemble))
     return min(candidates, key=rank, default=None)
 
 
@@ -270,14 +270,14 @@ def _queue_for_eviction(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
         note="recreated on the same node",
         tracker=build_replacement_tracker(successor),
     )
-    ctx.update_node(pods=tuple(requeued if other.pod == pod.pod else other for other in ctx.node.pods))
+    ctx.update_node(pods=tuple(requeued if other.key == pod.key else other for other in ctx.node.pods))
     ctx.start_wait(WaitKey(Awaited.POD_STEP, successor.uid))
 
 
 def _track_unscheduled(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
     planned = ctx.state.find_planned_member(pod, ctx.node.name)
     is_expected = planned is not None and planned.placement.needs_uncordon
-    waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.pod.uid))
+    waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.key.uid))
     is_stuck = successor.is_unschedulable and waited >= UNSCHEDULABLE_AFTER
 
     if pod.step is PodStep.UNSCHEDULABLE:
@@ -290,25 +290,25 @@ def _track_unscheduled(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
         step = PodStep.DELETED
 
     note = f"Pending: {successor.message}" if successor.message else "Pending"
-    ctx.update_pod(pod.pod.uid, step=step, successor=successor.key, successor_node="", note=note)
+    ctx.update_pod(pod.key.uid, step=step, successor=successor.key, successor_node="", note=note)
 
 
 def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: Ensemble) -> None:
     if pod.successor_node != successor.node or pod.successor != successor.key or pod.step is not PodStep.SCHEDULED:
         text = f"Pod {ctx.name_pod(successor)} scheduled on {successor.node}"
-        ctx.record(JournalKind.SCHEDULED, text, successor.key, {"node": successor.node, "was": pod.pod.uid})
+        ctx.record(JournalKind.SCHEDULED, text, successor.key, {"node": successor.node, "was": pod.key.uid})
         pod = ctx.update_pod(
-            pod.pod.uid, step=PodStep.SCHEDULED, successor=successor.key, successor_node=successor.node, note=""
+            pod.key.uid, step=PodStep.SCHEDULED, successor=successor.key, successor_node=successor.node, note=""
         )
 
     period = ctx.state.observed.stable_periods.get(successor.uid)
     stabilization = get_stabilization_period(ctx, ensemble)
     if has_rejoined(ctx.snapshot, ctx.state.observed.stable_periods, successor.uid, stabilization, ctx.now):
-        pod = ctx.update_pod(pod.pod.uid, step=PodStep.REJOINED, rejoined_at=ctx.now, note="")
+        pod = ctx.update_pod(pod.key.uid, step=PodStep.REJOINED, rejoined_at=ctx.now, note="")
         text = f"{ctx.name_pod(successor)} rejoined, in sync{pod.describe_downtime()}"
         text += describe_budget(ctx.snapshot, successor)
-        ctx.record(JournalKind.REJOINED, text, successor.key, {"was": pod.pod.uid})
+        ctx.record(JournalKind.REJOINED, text, successor.key, {"was": pod.key.uid})
     elif period is None or ctx.now - period.since >= stabilization:
-        ctx.update_pod(pod.pod.uid, note=not_rejoined_reason(ctx.snapshot, ensemble, successor, ctx.now))
+        ctx.update_pod(pod.key.uid, note=not_rejoined_reason(ctx.snapshot, ensemble, successor, ctx.now))
     else:
-        ctx.update_pod(pod.pod.uid, note=describe_stabilization(ctx.now - period.since, stabilization))
+        ctx.update_pod(pod.key.uid, note=describe_stabilization(ctx.now - period.since, stabilization))

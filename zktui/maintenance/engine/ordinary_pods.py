@@ -46,14 +46,14 @@ def _count_pods(ctx: StepContext, count: int) -> str:
 
 def announce_evictions(ctx: StepContext) -> bool:
     """Return whether the Lease announces the eviction of all remaining pods. If not, start that write."""
-    return lease_renewal.announce_batch(ctx, frozenset(pod.pod.uid for pod in ctx.node.remaining_ordinary_pods))
+    return lease_renewal.announce_batch(ctx, frozenset(pod.key.uid for pod in ctx.node.remaining_ordinary_pods))
 
 
 def evict_due_pods(ctx: StepContext) -> None:
     """Send as many of the due evictions as may be in flight. The next snapshot decides on the rest."""
     due: list[PodRun] = []
     for pod in ctx.node.remaining_ordinary_pods:
-        observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name) if pod.step.awaits_eviction else None
+        observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name) if pod.step.awaits_eviction else None
         if observed is not None and _update_node_gate(ctx, pod, observed) and _is_due(ctx, pod):
             due.append(pod)
     if not due or not announce_evictions(ctx):
@@ -68,9 +68,9 @@ def _update_node_gate(ctx: StepContext, pod: PodRun, observed: Pod) -> bool:
     """Return whether the node is Ready. Otherwise the pod could never terminate, and it gets a gate that says so."""
     gate = check_node_ready(ctx.snapshot, observed)
     if gate is not None:
-        ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(replace(gate, closed_since=ctx.now),), note=gate.evidence)
+        ctx.update_pod(pod.key.uid, step=PodStep.GATE, gates=(replace(gate, closed_since=ctx.now),), note=gate.evidence)
     elif pod.gates:
-        ctx.update_pod(pod.pod.uid, gates=(), note="")
+        ctx.update_pod(pod.key.uid, gates=(), note="")
     return gate is None
 
 
@@ -84,23 +84,23 @@ def _is_due(ctx: StepContext, pod: PodRun) -> bool:
 
 def _predict(ctx: StepContext, pod: PodRun) -> BudgetVerdict | None:
     """Return what the pod's PDBs allow, or None if the pod or the PDBs could not be read."""
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
-    budgets = ctx.snapshot.get_budgets(pod.pod.namespace).value
+    observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
+    budgets = ctx.snapshot.get_budgets(pod.key.namespace).value
     return predict_eviction(observed, budgets) if observed is not None and budgets is not None else None
 
 
 def _begin_eviction(ctx: StepContext, pod: PodRun) -> EvictPod:
     eviction = sent_evictions.begin_eviction(ctx, pod)
     if pod.last_outcome is None:  # This event also stands for the retries.
-        budget = describe_budget(ctx.snapshot, find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name))
-        text = f"Evicting {ctx.name_pod(pod.pod)}{budget}"
-        ctx.record(JournalKind.EVICT, text, pod.pod, change_to_json(eviction), routine=True)
+        budget = describe_budget(ctx.snapshot, find_pod(ctx.snapshot, pod.key.uid, ctx.node.name))
+        text = f"Evicting {ctx.name_pod(pod.key)}{budget}"
+        ctx.record(JournalKind.EVICT, text, pod.key, change_to_json(eviction), routine=True)
     return eviction
 
 
 def on_replies(ctx: StepContext, replies: Mapping[EvictPod, Reply[EvictionReceipt]]) -> None:
     """Apply the replies. One that repeats the pod's last outcome is not journaled."""
-    pods = {pod.pod: pod for pod in ctx.node.pods}
+    pods = {pod.key: pod for pod in ctx.node.pods}
     results: list[tuple[PodRun, EvictionResult]] = []
     for eviction, reply in replies.items():
         pod = pods[eviction.pod]
@@ -124,7 +124,7 @@ def track_wait(ctx: StepContext) -> None:
         return
     for pod in remaining:
         if pod.step is PodStep.GATE:
-            ctx.update_pod(pod.pod.uid, note=_describe_state(ctx, pod))
+            ctx.update_pod(pod.key.uid, note=_describe_state(ctx, pod))
     _describe_wait(ctx, remaining)
 
 
@@ -132,9 +132,9 @@ def check_timeout(ctx: StepContext) -> None:
     """Fail the run if a pod is still not evicted at --timeout."""
     remaining = ctx.node.remaining_ordinary_pods
     for pod in remaining:
-        if pod.step is PodStep.GATE and has_timed_out(ctx, WaitKey(Awaited.POD_STEP, pod.pod.uid)):
+        if pod.step is PodStep.GATE and has_timed_out(ctx, WaitKey(Awaited.POD_STEP, pod.key.uid)):
             ctx.update_run(blocked=any(_is_held_by_budget(ctx, other) for other in remaining))
-            awaited = f"to evict {pod.pod.qualified_name}: {_describe_state(ctx, pod)}"
+            awaited = f"to evict {pod.key.qualified_name}: {_describe_state(ctx, pod)}"
             sent_evictions.fail_on_pod_timeout(ctx, pod, awaited)
             return
 
@@ -149,8 +149,8 @@ def _describe_wait(ctx: StepContext, remaining: list[PodRun]) -> None:
     """Count the remaining pods, and name the one that matters most once it has held up the drain."""
     pod = min(remaining, key=lambda pod: (not pod.gates, pod.step is PodStep.TERMINATING))
     more = f" and {format_count(len(remaining) - 1, 'more pod')}" if len(remaining) > 1 else ""
-    text = f"Still waiting for {pod.pod.qualified_name}{more}: {_describe_state(ctx, pod)}"
-    reason = PauseReason(_SLOW_POD_CODE, pod.pod.uid, text)
+    text = f"Still waiting for {pod.key.qualified_name}{more}: {_describe_state(ctx, pod)}"
+    reason = PauseReason(_SLOW_POD_CODE, pod.key.uid, text)
 
     key = WaitKey(Awaited.ORDINARY_PODS, ctx.node.name)
     is_member_leaving = any(other.member and other.step is PodStep.TERMINATING for other in ctx.node.pods)
@@ -158,7 +158,7 @@ def _describe_wait(ctx: StepContext, remaining: list[PodRun]) -> None:
         ctx.start_wait(key)  # The pod is not what holds up the drain.
         return
     if ctx.get_wait_time(key) >= NAME_AFTER and ctx.mark_reported(reason):
-        ctx.note(_SLOW_POD_CODE, text, pod.pod)
+        ctx.note(_SLOW_POD_CODE, text, pod.key)
         ctx.start_wait(key)
 
     is_named = reason in ctx.state.pause.reported_reasons

@@ -149,7 +149,7 @@ def _describe_members_down(run: Run) -> str:
 
 
 def _describe_member(run: Run, pod: PodRun) -> str:
-    name = run.plan.name_pod(pod.pod)
+    name = run.plan.name_pod(pod.key)
     # A scheduled member may already be up, but still in its stabilization period. Its note shows that.
     if pod.note and (pod.step is PodStep.SCHEDULED or pod.cause):
         return f"{name} ({pod.note})"

@@ -58,7 +58,7 @@ def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> 
     if error := _find_refused_pod(snapshot, node.name, selected):
         return error
 
-    previous = {pod.pod.uid: pod for pod in node.pods}
+    previous = {pod.key.uid: pod for pod in node.pods}
     is_continued = node.name == state.start.continued_node
     others = [
         _build_other_run(previous, pod, verdict, is_continued=is_continued)
@@ -67,8 +67,8 @@ def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> 
     others.sort(key=_rank_other_pod)
     members = [_build_member_run(previous, ensemble.key, pod, verdict) for ensemble, pod, verdict in selected.members]
 
-    present = {pod.pod.uid for pod in (*others, *members)}
-    deleted = [pod for pod in node.pods if pod.pod.uid not in present]  # deleted in the meantime, but still tracked
+    present = {pod.key.uid for pod in (*others, *members)}
+    deleted = [pod for pod in node.pods if pod.key.uid not in present]  # deleted in the meantime, but still tracked
     deleted_others = [pod for pod in deleted if not pod.member]
     deleted_members = [pod for pod in deleted if pod.member]
     return PodListing(
@@ -126,7 +126,7 @@ def _acknowledge_successors(state: MachineState, pods: Pods) -> Options:
         tracker = server.unknown_server
         if tracker is not None and not server.step.awaits_eviction:
             for pod in pods:
-                if pod.uid not in tracker.siblings and is_related(server.pod, tracker, pod):
+                if pod.uid not in tracker.siblings and is_related(server.key, tracker, pod):
                     successor_codes.add(format_unknown_server_code(pod))
 
     options = state.run.plan.options
@@ -167,4 +167,4 @@ def _find_new_pods(
     plan = next((plan for plan in state.run.plan.nodes if plan.name == node.name), None)
     if plan is not None:
         known_uids.update(planned.pod.uid for planned in (*plan.members, *plan.others))
-    return tuple(pod for pod in pods if pod.pod.uid not in known_uids and pod.step is not PodStep.IGNORED)
+    return tuple(pod for pod in pods if pod.key.uid not in known_uids and pod.step is not PodStep.IGNORED)

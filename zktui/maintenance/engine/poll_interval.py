@@ -85,5 +85,5 @@ def _iter_member_delays(ctx: StepContext, pod: PodRun) -> Iterator[float]:
     if period is not None and ensemble is not None:
         remaining = period.since + get_stabilization_period(ctx, ensemble) - ctx.now
         yield remaining if remaining > 0 else FAST_POLL_INTERVAL
-    elif ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.pod.uid)) < FAST_POLL_DURATION:
+    elif ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.key.uid)) < FAST_POLL_DURATION:
         yield FAST_POLL_INTERVAL

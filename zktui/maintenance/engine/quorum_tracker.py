@@ -116,7 +116,7 @@ def _list_excused_members(ctx: StepContext, ensemble: Ensemble) -> list[PodRun]:
 def _count_expected_members(
     ctx: StepContext, ensemble: Ensemble, up_at_start: frozenset[str], excused: list[PodRun]
 ) -> int:
-    expected = len(up_at_start - {pod.pod.qualified_name for pod in excused})
+    expected = len(up_at_start - {pod.key.qualified_name for pod in excused})
     statefulset = ctx.snapshot.get_statefulset(ensemble).value if ensemble.is_statefulset else None
     if statefulset is None:
         return expected

@@ -23,12 +23,12 @@ GRACE_MARGIN = 30.0
 
 def begin_eviction(ctx: StepContext, pod: PodRun) -> EvictPod:
     """Record in the run that the pod's eviction is being sent, and return the request."""
-    ctx.update_drain(evicted=ctx.state.drain.evicted | {pod.pod.uid})
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    ctx.update_drain(evicted=ctx.state.drain.evicted | {pod.key.uid})
+    observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
     if not pod.member and observed is not None and observed.owner is not None:
         ctx.update_drain(evicted_owners=ctx.state.drain.evicted_owners | {observed.owner.uid})
-    ctx.update_pod(pod.pod.uid, step=PodStep.EVICT, attempts=pod.attempts + 1, retry_at=None, note="eviction requested")
-    return EvictPod(pod.pod, _get_grace_period(ctx, pod))
+    ctx.update_pod(pod.key.uid, step=PodStep.EVICT, attempts=pod.attempts + 1, retry_at=None, note="eviction requested")
+    return EvictPod(pod.key, _get_grace_period(ctx, pod))
 
 
 def _get_grace_period(ctx: StepContext, pod: PodRun) -> int | None:
@@ -39,8 +39,8 @@ def can_retry(ctx: StepContext, pod: PodRun) -> bool:
     """Return whether an eviction can be sent. After a rejection, the delay must have passed or the PDB have changed."""
     if pod.retry_at is None or ctx.now >= pod.retry_at:
         return True
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
-    message, version = ctx.state.drain.rejections.get(pod.pod.uid, NO_REJECTION)
+    observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
+    message, version = ctx.state.drain.rejections.get(pod.key.uid, NO_REJECTION)
     return observed is not None and bool(message and version) and _get_budget_version(ctx, observed) != version
 
 
@@ -50,13 +50,13 @@ def _get_budget_version(ctx: StepContext, pod: Pod) -> str:
 
 
 def record_result(ctx: StepContext, pod: PodRun, result: EvictionResult, *, routine: bool) -> None:
-    text = result.describe(ctx.name_pod(pod.pod))
-    ctx.record(JournalKind.REPLY, text, pod.pod, {"outcome": result.outcome.value}, routine=routine)
+    text = result.describe(ctx.name_pod(pod.key))
+    ctx.record(JournalKind.REPLY, text, pod.key, {"outcome": result.outcome.value}, routine=routine)
 
 
 def apply_result(ctx: StepContext, pod: PodRun, result: EvictionResult) -> None:
     """Move the pod to the step that follows the reply. A missing permission fails the run."""
-    uid = pod.pod.uid
+    uid = pod.key.uid
     ctx.update_pod(uid, last_reply=result.message, last_outcome=result.outcome)
     match result.outcome:
         case EvictionOutcome.GRANTED:
@@ -67,22 +67,22 @@ def apply_result(ctx: StepContext, pod: PodRun, result: EvictionResult) -> None:
         case EvictionOutcome.FORBIDDEN:
             ctx.update_pod(uid, step=PodStep.GATE)
             ctx.update_drain(evicted=ctx.state.drain.evicted - {uid})
-            fail_run(ctx, "forbidden", result.describe(ctx.name_pod(pod.pod)))
+            fail_run(ctx, "forbidden", result.describe(ctx.name_pod(pod.key)))
         case _:
             _on_rejected(ctx, pod, result)
 
 
 def _on_rejected(ctx: StepContext, pod: PodRun, result: EvictionResult) -> None:
     """Return the pod to its gates, with the server's message, until the delay has passed or the PDB has changed."""
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
     version = _get_budget_version(ctx, observed) if observed is not None else ""
     if result.outcome in (EvictionOutcome.THROTTLED, EvictionOutcome.NOT_SENT, EvictionOutcome.REJECTED):
         version = ""  # the PDB did not cause this, so a change in it does not end the delay
     ctx.update_drain(
-        evicted=ctx.state.drain.evicted - {pod.pod.uid},
-        rejections={**ctx.state.drain.rejections, pod.pod.uid: EvictionRejection(result.message, version)},
+        evicted=ctx.state.drain.evicted - {pod.key.uid},
+        rejections={**ctx.state.drain.rejections, pod.key.uid: EvictionRejection(result.message, version)},
     )
-    ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(), retry_at=ctx.now + result.retry_delay, note=result.message)
+    ctx.update_pod(pod.key.uid, step=PodStep.GATE, gates=(), retry_at=ctx.now + result.retry_delay, note=result.message)
 
 
 def track_sent_evictions(ctx: StepContext) -> bool:
@@ -103,61 +103,61 @@ def _resolve_unknown_eviction(ctx: StepContext, pod: PodRun) -> None:
     The request may still arrive, or may be granted with the deletion still to come. The server adds the pod's name to
     the PDB's disruptedPods before it deletes the pod, and the entry expires after two minutes.
     """
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
     if observed is None or (pod.retry_at is not None and ctx.now < pod.retry_at):
         return
 
-    budgets = ctx.snapshot.get_budgets(pod.pod.namespace)
+    budgets = ctx.snapshot.get_budgets(pod.key.namespace)
     if pod.is_server and not budgets.is_fresh(ctx.now):
-        fail_on_pod_timeout(ctx, pod, f"for the outcome of the eviction of {ctx.name_pod(pod.pod)}", budgets.reason)
+        fail_on_pod_timeout(ctx, pod, f"for the outcome of the eviction of {ctx.name_pod(pod.key)}", budgets.reason)
         return
     covering = find_pod_budgets(observed, budgets.value or ())
     granting = [budget for budget in covering if observed.name in budget.disrupted_pods]
     if granting:
         note = f"listed as disrupted in PDB {granting[0].name}; the deletion may still follow"
-        ctx.update_pod(pod.pod.uid, note=note)
+        ctx.update_pod(pod.key.uid, note=note)
         return
 
     # The UID stays in `evicted`, because a server that crashed midway may have marked the pod for this eviction.
     if pod.is_server:
-        ctx.note("not-evicted", f"{ctx.name_pod(pod.pod)} was not evicted. Repeating the pre-eviction checks", pod.pod)
-    ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(), note="")
+        ctx.note("not-evicted", f"{ctx.name_pod(pod.key)} was not evicted. Repeating the pre-eviction checks", pod.key)
+    ctx.update_pod(pod.key.uid, step=PodStep.GATE, gates=(), note="")
 
 
 def _track_termination(ctx: StepContext, pod: PodRun) -> None:
     node = find_node(ctx.snapshot, ctx.node.name)
     is_node_down = node is not None and node.ready is not True
     node_hint = f": {ctx.node.name} is NotReady" if is_node_down else ""
-    ctx.update_pod(pod.pod.uid, note=f"terminating{node_hint}")
-    ctx.set_message(f"{ctx.name_pod(pod.pod)} is terminating{node_hint}")
+    ctx.update_pod(pod.key.uid, note=f"terminating{node_hint}")
+    ctx.set_message(f"{ctx.name_pod(pod.key)} is terminating{node_hint}")
 
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
     if observed is not None and not pod.member:
         finding = check_delete_timeout(observed, ctx.run.plan.options, ctx.timestamp)
         if finding is not None:
-            ctx.note("delete-timeout", f"{ctx.name_pod(pod.pod)}: {finding.text}", pod.pod)
-            ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=finding.text)
+            ctx.note("delete-timeout", f"{ctx.name_pod(pod.key)}: {finding.text}", pod.key)
+            ctx.update_pod(pod.key.uid, step=PodStep.SKIPPED, gates=(), note=finding.text)
             return
 
     grace = _get_grace_period(ctx, pod)
     if grace is None:
         grace = observed.spec.grace_period if observed is not None else 30
-    waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.pod.uid))
+    waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.key.uid))
     if waited > grace + GRACE_MARGIN:
         reason = (
-            f"{ctx.name_pod(pod.pod)} is still terminating after {format_duration(waited)} (grace period "
+            f"{ctx.name_pod(pod.key)} is still terminating after {format_duration(waited)} (grace period "
             f"{format_duration(grace)}){node_hint}"
         )
         _mark_overdue(ctx, pod, reason, is_node_down=is_node_down)
 
-    name = ctx.name_pod(pod.pod) if pod.member else pod.pod.qualified_name
+    name = ctx.name_pod(pod.key) if pod.member else pod.key.qualified_name
     fail_on_pod_timeout(ctx, pod, f"for {name} to terminate")
 
 
 def _mark_overdue(ctx: StepContext, pod: PodRun, reason: str, *, is_node_down: bool) -> None:
     """Give a pod that does not terminate a blocked gate, which tells the user what to do."""
     action = build_out_of_service_action(ctx.node.name) if is_node_down else None
-    command = command_hints.format_kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
+    command = command_hints.format_kubectl("describe", "pod", pod.key.name, namespace=pod.key.namespace)
     remedy = action.text if action else f"zktui does not force-delete pods. Inspect the pod: {command}"
 
     since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
@@ -170,10 +170,10 @@ def _mark_overdue(ctx: StepContext, pod: PodRun, reason: str, *, is_node_down: b
         action=action,
         closed_since=since,
     )
-    ctx.update_pod(pod.pod.uid, gates=(gate,), note=reason)
+    ctx.update_pod(pod.key.uid, gates=(gate,), note=reason)
     ctx.set_message(reason)
 
 
 def fail_on_pod_timeout(ctx: StepContext, pod: PodRun, awaited: str, detail: str = "") -> None:
-    key = WaitKey(Awaited.POD_STEP, pod.pod.uid)
+    key = WaitKey(Awaited.POD_STEP, pod.key.uid)
     fail_on_timeout(ctx, key, f" waiting {awaited}. {detail}" if detail else f" waiting {awaited}")

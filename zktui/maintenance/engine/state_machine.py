@@ -171,8 +171,8 @@ def _journal_resume(ctx: StepContext) -> None:
     ctx.record(JournalKind.NOTE, start.resume_message, data={"resumes": ctx.run.id, "part": start.part})
     for pod in ctx.state.iter_pods():
         if pod.step is PodStep.EVICT:
-            text = f"{ctx.name_pod(pod.pod)}: {pod.note}"
-            ctx.record(JournalKind.NOTE, text, pod.pod, {"outcome": IN_DOUBT_OUTCOME}, routine=not pod.is_server)
+            text = f"{ctx.name_pod(pod.key)}: {pod.note}"
+            ctx.record(JournalKind.NOTE, text, pod.key, {"outcome": IN_DOUBT_OUTCOME}, routine=not pod.is_server)
 
 
 def _journal_opening_notes(ctx: StepContext) -> None:
@@ -312,7 +312,7 @@ def _build_scope_for_node(state: MachineState, node: NodeRun, scope: SnapshotSco
         for_gates=scope.for_gates or is_stuck or lacks_config or _has_gate_ahead(state, node),
         preferred_nodes=tuple(dict.fromkeys(destinations)),
         for_drain_filters=scope.for_drain_filters or needs_pod_list or node.step.is_untouched,
-        namespaces=frozenset(pod.pod.namespace for pod in node.pods if is_draining and _needs_budgets(pod)),
+        namespaces=frozenset(pod.key.namespace for pod in node.pods if is_draining and _needs_budgets(pod)),
         count_znodes=any(pod.watermark is not None for pod in node.pods),
         uncached_node_pods=scope.uncached_node_pods or needs_pod_list,
         all_nodes=is_held or node.step is NodeStep.REJOIN,

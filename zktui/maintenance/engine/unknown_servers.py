@@ -87,7 +87,7 @@ def widen_scope(state: MachineState, scope: SnapshotScope) -> SnapshotScope:
 
     extra: dict[tuple[str, str], Ensemble] = {}
     for _, pod, tracker in _iter_relevant_servers(state):
-        namespace = pod.pod.namespace
+        namespace = pod.key.namespace
         extra.setdefault((namespace, ""), _build_namespace_ensemble(namespace))
         if scope.for_gates or state.snapshot is None:
             continue
@@ -110,8 +110,8 @@ def _get_namespace_pods(snapshot: ClusterSnapshot, namespace: str) -> Observatio
 
 
 def _list_siblings(snapshot: ClusterSnapshot, pod: PodRun, tracker: ReplacementTracker) -> Pods:
-    candidates = _get_namespace_pods(snapshot, pod.pod.namespace).value or ()
-    return tuple(candidate for candidate in candidates if is_related(pod.pod, tracker, candidate))
+    candidates = _get_namespace_pods(snapshot, pod.key.namespace).value or ()
+    return tuple(candidate for candidate in candidates if is_related(pod.key, tracker, candidate))
 
 
 # --- tracking ---------------------------------------------------------------------------------------------------------
@@ -121,7 +121,7 @@ def track_servers(ctx: StepContext) -> None:
     """Record each server's siblings before its eviction, and detect when its successor serves. Sends nothing."""
     _track_sibling_periods(ctx)
     for node, pod, tracker in tuple(_iter_relevant_servers(ctx.state)):
-        if not _get_namespace_pods(ctx.snapshot, pod.pod.namespace).is_fresh(ctx.now):
+        if not _get_namespace_pods(ctx.snapshot, pod.key.namespace).is_fresh(ctx.now):
             continue
         if pod.step.awaits_eviction:
             _set_pod(ctx, node, replace(pod, unknown_server=_update_tracker(ctx, pod, tracker)))
@@ -134,7 +134,7 @@ def _track_sibling_periods(ctx: StepContext) -> None:
     periods: dict[str, tuple[float, float]] = {}
     siblings_by_namespace: dict[str, set[str]] = {}
     for _, pod, tracker in _iter_relevant_servers(ctx.state):
-        siblings_by_namespace.setdefault(pod.pod.namespace, set()).update(tracker.siblings)
+        siblings_by_namespace.setdefault(pod.key.namespace, set()).update(tracker.siblings)
 
     for namespace, siblings in siblings_by_namespace.items():
         pods = _get_namespace_pods(ctx.snapshot, namespace)
@@ -154,7 +154,7 @@ def _update_tracker(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) 
     related_pods = _list_siblings(ctx.snapshot, pod, tracker)
     siblings = [sibling for sibling in related_pods if not sibling.is_terminating]
     present = {sibling.uid for sibling in siblings}
-    if pod.pod.uid not in present:
+    if pod.key.uid not in present:
         return tracker
 
     reports = [ctx.snapshot.reports[sibling.uid] for sibling in siblings if sibling.uid in ctx.snapshot.reports]
@@ -175,12 +175,12 @@ def _get_time_since_deletion(ctx: StepContext, uid: str) -> float:
 
 def _track_successor(ctx: StepContext, node: NodeRun, pod: PodRun, tracker: ReplacementTracker) -> None:
     if (shortfall := _find_shortfall(ctx, pod, tracker)) is not None:
-        note = shortfall.reason if shortfall.name == pod.pod.name else f"not replaced yet: {shortfall}"
+        note = shortfall.reason if shortfall.name == pod.key.name else f"not replaced yet: {shortfall}"
         _set_pod(ctx, node, replace(pod, note=note))
         return
 
     siblings = _list_siblings(ctx.snapshot, pod, tracker)
-    successors = [sibling for sibling in siblings if sibling.uid not in tracker.siblings and sibling.uid != pod.pod.uid]
+    successors = [sibling for sibling in siblings if sibling.uid not in tracker.siblings and sibling.uid != pod.key.uid]
     _journal_replacement(ctx, pod, successors)
 
     key = successors[0].key if successors else None
@@ -198,12 +198,12 @@ def _journal_replacement(ctx: StepContext, pod: PodRun, successors: list[Pod]) -
         evidence = f"Ready for {format_duration(MIN_READY_SECONDS)}; srvr is unavailable"
 
     replacement = f"{successors[0].name} on {successors[0].node}" if successors else "a new pod"
-    ctx.note(code, f"{pod.pod.name} replaced by {replacement} ({evidence})", pod.pod)
+    ctx.note(code, f"{pod.key.name} replaced by {replacement} ({evidence})", pod.key)
 
 
 def _set_pod(ctx: StepContext, node: NodeRun, pod: PodRun) -> None:
     current = next(n for n in ctx.run.nodes if n.name == node.name)
-    ctx.update_named_node(node.name, pods=tuple(pod if p.pod == pod.pod else p for p in current.pods))
+    ctx.update_named_node(node.name, pods=tuple(pod if p.key == pod.key else p for p in current.pods))
 
 
 class _Shortfall(Struct, frozen=True):
@@ -232,7 +232,7 @@ def _find_shortfall(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) 
         first_name = next(iter(reasons))
         return _Shortfall(first_name, reasons[first_name])
     reason = "not recreated yet" if tracker.owner_uid else "deleted and has no controller to recreate it"
-    return _Shortfall(pod.pod.name, reason)
+    return _Shortfall(pod.key.name, reason)
 
 
 def _not_serving_reason(ctx: StepContext, pod: Pod, tracker: ReplacementTracker, min_ready: float) -> str:
@@ -301,8 +301,8 @@ def can_start_drain(ctx: StepContext) -> bool:
     gate = _build_gate(ctx, waiting, blocker=lost.pod, reason=str(shortfall or ""), permanent=True)
     if gate.is_open:
         return True
-    ctx.update_pod(waiting.pod.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
-    ctx.set_message(f"Waiting to evict {waiting.pod.name}. {gate.evidence}")
+    ctx.update_pod(waiting.key.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
+    ctx.set_message(f"Waiting to evict {waiting.key.name}. {gate.evidence}")
     return False
 
 
@@ -324,31 +324,31 @@ def check_gate(ctx: StepContext, pod: PodRun) -> Gate | None:
 def _check_departed_servers(ctx: StepContext, pod: PodRun) -> Gate | None:
     """Return a closed gate unless each server that went before this one is known to be replaced."""
     for _, other, tracker in _iter_servers(ctx.state):
-        if other.pod == pod.pod or other.step not in _DEPARTED_STEPS:
+        if other.key == pod.key or other.step not in _DEPARTED_STEPS:
             continue
-        pods = _get_namespace_pods(ctx.snapshot, other.pod.namespace)
+        pods = _get_namespace_pods(ctx.snapshot, other.key.namespace)
         if not pods.is_fresh(ctx.now):
             return _build_gate(ctx, pod, other, pods.reason or "Pod data is stale; refreshing")
 
         shortfall = _find_shortfall(ctx, other, tracker)
         if shortfall or other.step not in (PodStep.SKIPPED, PodStep.REJOINED):
-            reason = str(shortfall or f"{other.pod.name} is terminating")
+            reason = str(shortfall or f"{other.key.name} is terminating")
             return _build_gate(ctx, pod, other, reason, permanent=_is_permanently_deleted(other, tracker))
     return None
 
 
 def _sibling_wait_reason(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) -> str:
     """Return why the server's siblings are not all known to be serving, or "" if they are."""
-    pods = _get_namespace_pods(ctx.snapshot, pod.pod.namespace)
+    pods = _get_namespace_pods(ctx.snapshot, pod.key.namespace)
     if not pods.is_fresh(ctx.now) or not tracker.siblings:
         return pods.reason or "Pod data is stale; refreshing"
-    if tracker.owner_uid and pod.pod.uid not in ctx.snapshot.reports:
+    if tracker.owner_uid and pod.key.uid not in ctx.snapshot.reports:
         # The check on its successor depends on whether these servers respond to `srvr`.
-        return f"Querying {pod.pod.name}"
+        return f"Querying {pod.key.name}"
 
     siblings = _list_siblings(ctx.snapshot, pod, tracker)
     for sibling in siblings:
-        if sibling.uid == pod.pod.uid:
+        if sibling.uid == pod.key.uid:
             continue
         if reason := _not_serving_reason(ctx, sibling, tracker, min_ready=0.0):
             return f"{sibling.name} (same owner) is {reason}"
@@ -360,12 +360,12 @@ def _sibling_wait_reason(ctx: StepContext, pod: PodRun, tracker: ReplacementTrac
 def _build_gate(ctx: StepContext, pod: PodRun, blocker: PodRun, reason: str, *, permanent: bool = False) -> Gate:
     name = GateName.SETTLED
     since = next((gate.closed_since for gate in pod.gates if gate.name is name), None)
-    overridden = (pod.pod.uid, name) in ctx.state.drain.overrides
+    overridden = (pod.key.uid, name) in ctx.state.drain.overrides
     status = GateStatus.BLOCKED if permanent else GateStatus.WAITING
 
-    action = Action(ActionKind.OVERRIDE, pod.pod.name, f"evict {pod.pod.name} anyway")
+    action = Action(ActionKind.OVERRIDE, pod.key.name, f"evict {pod.key.name} anyway")
     offered = permanent or blocker.step is PodStep.REJOINED  # it was serving again, and may not recover a second time
-    condition = f"Recreate {blocker.pod.name}" if permanent else "Wait until the other servers are up"
+    condition = f"Recreate {blocker.key.name}" if permanent else "Wait until the other servers are up"
     remedy = f"{condition}, or {action.text}" if offered else condition
 
     gate = Gate(

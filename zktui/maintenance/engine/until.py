@@ -9,7 +9,13 @@ from zktui.maintenance.model.node_work import LATE_HEARTBEAT_AGE, SSH_DISCONNECT
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import PodRun, PodStep
 from zktui.maintenance.snapshot.recreation import find_successors
-from zktui.maintenance.state.run_state import MachineState, StepContext, find_node, is_node_gone
+from zktui.maintenance.state.run_state import (
+    MachineState,
+    SeenBoot,
+    StepContext,
+    find_node,
+    is_node_gone,
+)
 
 SHUTDOWN_SECONDS = 60.0
 """Seconds after its command within which a node that reboots has usually stopped its heartbeats."""
@@ -67,11 +73,10 @@ def _find_reboot_reason(ctx: StepContext, work: NodeWork) -> str:
 
 def _record_boot_id(ctx: StepContext, boot_id: str) -> float:
     """Remember the node's new boot ID, and return the time at which it was first read."""
-    if ctx.state.hold.reboot_seen is not None:
-        seen_id, seen_at = ctx.state.hold.reboot_seen
-        if seen_id == boot_id:
-            return seen_at
-    ctx.update_hold(reboot_seen=(boot_id, ctx.now))
+    seen = ctx.state.hold.reboot_seen
+    if seen is not None and seen.boot_id == boot_id:
+        return seen.at
+    ctx.update_hold(reboot_seen=SeenBoot(boot_id, ctx.now))
     return ctx.now
 
 
@@ -85,8 +90,7 @@ def classify_wait(ctx: StepContext, work: NodeWork, since_command: float) -> Wai
     if has_taken_effect(ctx, work):
         if seen is None:
             return WaitKind.ORDINARY
-        _, seen_at = seen
-        return WaitKind.ORDINARY if is_renewal_overdue(ctx.now - seen_at) else WaitKind.HEARTBEAT
+        return WaitKind.ORDINARY if is_renewal_overdue(ctx.now - seen.at) else WaitKind.HEARTBEAT
 
     age = since_command if health.heartbeat_at is None else ctx.now - health.heartbeat_at
     # Without a readable Lease, the Ready condition decides. A node that is off loses it within a minute.
@@ -109,7 +113,7 @@ def _list_successors(state: MachineState, pod: PodRun) -> list[Pod]:
     ensemble = state.get_ensemble(pod.ensemble)
     if ensemble is None or state.snapshot is None:
         return []
-    successors = find_successors(pod.pod, pod.tracker, state.snapshot.get_member_pods(ensemble))
+    successors = find_successors(pod.key, pod.tracker, state.snapshot.get_member_pods(ensemble))
     return [successor for successor in successors if successor.node]
 
 
@@ -122,7 +126,7 @@ def list_successor_nodes(state: MachineState) -> tuple[str, ...]:
 
 
 def _find_member_reason(ctx: StepContext, pod: PodRun) -> WaitReason | None:
-    prefix = f"{ctx.node.name} was deleted. Waiting for {ctx.name_pod(pod.pod)}"
+    prefix = f"{ctx.node.name} was deleted. Waiting for {ctx.name_pod(pod.key)}"
     if pod.step is not PodStep.REJOINED:
         return WaitReason(f"{prefix} to rejoin", pod.note)
 

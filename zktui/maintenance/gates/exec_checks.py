@@ -84,12 +84,12 @@ def _list_evictable(ctx: StepContext, pods: Iterable[Pod]) -> list[tuple[Pod, Po
 def _split_replacements(ctx: StepContext, pods: Iterable[Pod]) -> tuple[tuple[Pod, ...], tuple[Pod, ...]]:
     """Return the pods that must go, and those that tolerate the cordon and each replace one evicted pod."""
     deleted = [run for run in ctx.node.pods if not run.member and run.step.is_deleted]
-    unreplaced = [run for run in deleted if run.pod.uid in ctx.state.drain.evicted]
+    unreplaced = [run for run in deleted if run.key.uid in ctx.state.drain.evicted]
 
     others: list[Pod] = []
     replacements: list[Pod] = []
     for pod in pods:
-        related = (run for run in unreplaced if run.tracker is not None and is_related(run.pod, run.tracker, pod))
+        related = (run for run in unreplaced if run.tracker is not None and is_related(run.key, run.tracker, pod))
         original = next(related, None)
         if original is not None and pod.spec.tolerates_cordon and not _is_server(ctx, pod):
             unreplaced.remove(original)

@@ -17,7 +17,7 @@ def find_refusing_budget(ctx: StepContext, pod: PodRun) -> DisruptionBudget | No
     """Return the single-pod PDB that refused this ordinary pod's latest eviction and is still closed, if any."""
     if pod.is_server or pod.last_outcome is not EvictionOutcome.BLOCKED_BY_PDB:
         return None
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
     if observed is None:
         return None
     return find_single_pod_budget(observed, ctx.snapshot.get_budgets(observed.namespace).value or ())
@@ -25,7 +25,7 @@ def find_refusing_budget(ctx: StepContext, pod: PodRun) -> DisruptionBudget | No
 
 def describe_refusal(pods: Sequence[PodRun]) -> str:
     more = f" and {format_count(len(pods) - 1, 'more pod')}" if len(pods) > 1 else ""
-    return f"the eviction of {pods[0].pod.qualified_name}{more} is refused"
+    return f"the eviction of {pods[0].key.qualified_name}{more} is refused"
 
 
 def describe_next_action(ctx: StepContext, pods: Sequence[PodRun]) -> str:

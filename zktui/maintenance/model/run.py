@@ -150,7 +150,7 @@ NO_REJECTION = EvictionRejection(message="", budget_version="")
 class PodRun(Struct, frozen=True):
     """The progress of one pod in a run."""
 
-    pod: PodKey
+    key: PodKey
     member: bool
     step: PodStep = PodStep.PENDING
     ensemble: EnsembleKey | None = None

@@ -270,13 +270,16 @@ class Simulation:
     def _rejoin(self, ensemble: Ensemble, member: Member, node: str) -> None:
         """Record that the member is serving again and its PDB has recovered, as the "settled" gate requires."""
         pod = member.pod
-        budget = self._find_budget(member.pod)
-        before = after = None
+        budget = self._find_budget(pod)
+        before = None
+        after = None
         if budget is not None:
             before = max(0, self._disruptions_allowed[budget.uid])
-            verdict = predict_eviction(pod, (replace(budget, disruptions_allowed=1),))
-            self._disruptions_allowed[budget.uid] += verdict.consumes_disruption
+            open_budget = replace(budget, disruptions_allowed=1)
+            if predict_eviction(pod, (open_budget,)).consumes_disruption:
+                self._disruptions_allowed[budget.uid] += 1
             after = max(0, self._disruptions_allowed[budget.uid])
+
         if any(voter.pod.uid == pod.uid for voter in self._list_voters(ensemble)):
             self._serving[ensemble.key].add(pod.uid)
         self._add_pod_step(node, PlanStepKind.REJOIN, pod, ensemble, allowed_before=before, allowed_after=after)

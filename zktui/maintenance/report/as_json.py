@@ -71,7 +71,7 @@ def _encode_summary(report: RunReport) -> JsonObject:
         "kind": "Report",
         "run": report.run_id,
         "who": report.user,
-        "context": context.context if context is not None else None,
+        "context": context.name if context is not None else None,
         "status": report.status,
         "message": report.message,
         "began": report.started_at,

@@ -191,7 +191,7 @@ def _iter_run_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
     yield end_label, f"{_format_date(report.ended_at)} (after {duration})"
 
     if (context := parse_context(report.plan)) is not None:
-        yield "Context", context.context
+        yield "Context", context.name
         yield "Server", context.server
     if report.resume_count:
         yield "Resumed", "once" if report.resume_count == 1 else f"{report.resume_count} times"
@@ -209,7 +209,7 @@ def _iter_brief_run_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
     if user := parse_holder(report.user).identity:
         parts.append(f"by {user}")
     if context := parse_context(report.plan):
-        parts.append(f"in {context.context}")
+        parts.append(f"in {context.name}")
     yield "Run", " ".join(parts)
     yield "Time", f"{format_duration(report.ended_at - report.started_at)} from {_format_date(report.started_at)}"
     yield from _iter_remark_rows(report)

@@ -119,7 +119,7 @@ def _list_members_up(run: UnfinishedRun, view: ClusterView) -> frozenset[str]:
             if member.report.is_serving(view.at) and not member.pod.is_terminating:
                 up.add((member.pod.namespace, member.pod.name))
 
-    moved = {(pod.pod.namespace, pod.pod.name) for node in run.nodes for pod in node.pods if pod.member}
+    moved = {(pod.key.namespace, pod.key.name) for node in run.nodes for pod in node.pods if pod.member}
     # Members of two ensembles can have one name. It counts as up only if both are.
     names = {name for namespace, name in up if namespace == run.namespace or (namespace, name) in moved}
     return frozenset(names - {name for _, name in moved - up})
@@ -162,7 +162,7 @@ def build_journaled_document(run: JournaledRun, now: float, *, can_forget: bool 
 
     rows: list[tuple[str, Text]] = [
         ("Source", f"local journal, last written {_format_time_and_age(run.last_event_time, now)}"),
-        ("Context", f"{run.context.context} ({run.context.server})" if run.context is not None else "unknown"),
+        ("Context", f"{run.context.name} ({run.context.server})" if run.context is not None else "unknown"),
         ("Owner", parse_holder(run.holder).identity or "none"),
     ]
     if len(run.cordoned) > _MAX_NAMES_IN_SUMMARY:
@@ -305,5 +305,5 @@ def _build_nodes_section(nodes: Sequence[NodeRun], cordoned: Collection[str], me
 
 
 def _describe_member(pod: PodRun, members_up: Collection[str]) -> str:
-    state = "up" if pod.step.is_possibly_down and pod.pod.name in members_up else _POD_STEPS.get(pod.step, "")
-    return f"{pod.pod.name} {state}".rstrip()
+    state = "up" if pod.step.is_possibly_down and pod.key.name in members_up else _POD_STEPS.get(pod.step, "")
+    return f"{pod.key.name} {state}".rstrip()

@@ -158,7 +158,7 @@ def _start_pod_waits(node: NodeRun | None, now: float) -> dict[WaitKey, float]:
     if node is None:
         return {}
     pods = (pod for pod in node.pods if pod.step.is_possibly_down)
-    return {WaitKey(Awaited.POD_STEP, pod.pod.uid): pod.retry_at or now for pod in pods}
+    return {WaitKey(Awaited.POD_STEP, pod.key.uid): pod.retry_at or now for pod in pods}
 
 
 def _list_possibly_evicted(record: LeaseRecord, inputs: ResumeInput) -> frozenset[str]:
@@ -227,7 +227,7 @@ def _restore_pod(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRu
     if pod.step is not PodStep.EVICT and not is_about_to_go:
         return pod
 
-    match inputs.eviction_status(pod.pod.uid):
+    match inputs.eviction_status(pod.key.uid):
         case EvictionStatus.REFUSED if not pod.is_server:
             # Its retries are not journaled, so one may have been on its way.
             return replace(pod, step=PodStep.EVICT, retry_at=inputs.now + KUBECTL_RETRY_DELAY, note=_IN_DOUBT_NOTE)
@@ -240,7 +240,7 @@ def _restore_pod(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRu
 
 
 def _is_announced(record: LeaseRecord, pod: PodRun) -> bool:
-    return record.intent == Intent(IntentVerb.EVICT, pod.pod.uid)
+    return record.intent == Intent(IntentVerb.EVICT, pod.key.uid)
 
 
 def _merge_past_evictions(node: NodeRun, record: LeaseRecord, inputs: ResumeInput) -> tuple[PodRun, ...]:
@@ -252,7 +252,7 @@ def _merge_past_evictions(node: NodeRun, record: LeaseRecord, inputs: ResumeInpu
     if not node.step.is_finished:
         return pods
 
-    known = {pod.pod.uid for pod in pods}
+    known = {pod.key.uid for pod in pods}
     others: list[PodRun] = []
     for uid, eviction in inputs.past_evictions.items():
         if eviction.node == node.name and uid not in known and eviction.deleted_at is not None:
@@ -262,9 +262,9 @@ def _merge_past_evictions(node: NodeRun, record: LeaseRecord, inputs: ResumeInpu
 
 
 def _restore_times(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRun:
-    past = inputs.past_evictions.get(pod.pod.uid)
+    past = inputs.past_evictions.get(pod.key.uid)
     has_left = pod.step is PodStep.TERMINATING or pod.step.is_deleted
-    if not has_left or (past is None and pod.pod.uid not in record.evicted):
+    if not has_left or (past is None and pod.key.uid not in record.evicted):
         return pod
     if past is None:
         # It was evicted from another machine, at an unknown time.
@@ -321,7 +321,7 @@ def _list_members_down_on(record: LeaseRecord, nodes: Sequence[NodeRun]) -> tupl
     for node in nodes:
         for pod in node.pods:
             if pod.member and (pod.step.is_possibly_down or _is_announced(record, pod)):
-                names.append(pod.pod.name)
+                names.append(pod.key.name)
     return tuple(dict.fromkeys(names))
 
 
@@ -362,11 +362,11 @@ def _describe_pods(record: LeaseRecord, node: NodeRun) -> str:
 
     for pod in node.pods:
         if pod.step is PodStep.EVICT or _is_announced(record, pod):
-            return f"check whether {pod.pod.name} was evicted"
+            return f"check whether {pod.key.name} was evicted"
         if pod.step is PodStep.TERMINATING:
-            return f"wait for {pod.pod.name} to terminate"
+            return f"wait for {pod.key.name} to terminate"
 
-    remaining = [pod.pod.name for pod in node.pods if pod.step in (PodStep.PENDING, PodStep.GATE)]
+    remaining = [pod.key.name for pod in node.pods if pod.step in (PodStep.PENDING, PodStep.GATE)]
     return f"evict {remaining[0]} once its checks pass" if remaining else "check for remaining pods"
 
 

@@ -128,10 +128,13 @@ async def _read_all(members: Sequence[_MemberTls]) -> None:
     with suppress(TimeoutError):
         async with asyncio.timeout(TIMEOUT), asyncio.TaskGroup() as group:
             pending = {group.create_task(member.read()) for member in members}
+
+            # Wait for the first member that can tell whether it uses TLS, and briefly for the others.
             while pending and all(member.uses_tls is None for member in members):
                 _, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
             if pending:
                 await asyncio.wait(pending, timeout=STRAGGLER_TIMEOUT)
+
             if not any(member.uses_tls for member in members):
                 for task in pending:
                     task.cancel()

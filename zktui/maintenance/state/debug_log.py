@@ -68,7 +68,7 @@ class RunLog:
         if run.node is not None:
             state += f" node={run.node.name} step={run.node.step}"
             for pod in run.node.pods:
-                self._gates.update(pod.pod, pod.gates)
+                self._gates.update(pod.key, pod.gates)
         if state != self._state:
             self._state = state
             engine_log.debug("run %s: %s", run.id, state)

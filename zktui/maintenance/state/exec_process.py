@@ -80,7 +80,7 @@ class ShellLauncher:
             "ZKTUI_NODE_IP": node.address,
             "ZKTUI_PROVIDER_ID": node.provider_id,
             "ZKTUI_KUBECONFIG": self._context.kubeconfig,
-            "ZKTUI_CONTEXT": self._context.context,
+            "ZKTUI_CONTEXT": self._context.name,
             "ZKTUI_RUN": run_id,
             "SSH_ASKPASS_REQUIRE": "never",
         }

@@ -143,7 +143,7 @@ CONTEXT_KEY = "place"
 def context_to_json(context: ClusterContext) -> dict[str, JsonValue]:
     """Encode the context's names without any credentials, which some users embed in the server URL."""
     fields: dict[str, JsonValue] = {
-        "context": context.context,
+        "context": context.name,
         "server": _strip_credentials(context.server),
         "namespace": context.namespace,
         "kubeconfig": context.kubeconfig,
@@ -167,7 +167,7 @@ def parse_context(data: Mapping[str, JsonValue]) -> ClusterContext | None:
     if not isinstance(fields, dict):
         return None
     return ClusterContext(
-        context=get_string(fields, "context"),
+        name=get_string(fields, "context"),
         cluster="",
         server=get_string(fields, "server"),
         user="",
@@ -181,7 +181,7 @@ def to_connection_flags(context: ClusterContext | None) -> ConnectionFlags:
     """Return the flags that reach this cluster from any shell. An unknown context yields a placeholder."""
     if context is None:
         return ConnectionFlags("CONTEXT", namespace="")
-    return ConnectionFlags.for_any_shell(context.context, context.kubeconfig)
+    return ConnectionFlags.for_any_shell(context.name, context.kubeconfig)
 
 
 def is_same_context(first: ClusterContext | None, second: ClusterContext | None) -> bool:
@@ -189,7 +189,7 @@ def is_same_context(first: ClusterContext | None, second: ClusterContext | None)
 
     The address alone is not enough, because a user with tunnels may reach several clusters at one address.
     """
-    if first is None or second is None or first.context != second.context:
+    if first is None or second is None or first.name != second.name:
         return False
     return _strip_credentials(first.server) == _strip_credentials(second.server)
 

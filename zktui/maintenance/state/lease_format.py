@@ -62,9 +62,9 @@ class StoredTracker(_Stored, rename={"workload_name": "maker", "siblings": "kin"
     responds: bool
 
 
-class StoredPod(_Stored, rename={"successor_node": "on", "successor_name": "called", "tracker": "line"}):
+class StoredPod(_Stored, rename={"name": "pod", "successor_node": "on", "successor_name": "called", "tracker": "line"}):
     ns: str
-    pod: str
+    name: str
     uid: str
     step: PodStep
     ensemble: int | None = None

@@ -202,8 +202,8 @@ def _list_sent_uids(state: MachineState, *, comparable: bool) -> tuple[str, ...]
     uids: set[str] = set()
     for node in state.run.nodes:
         for pod in _select_recorded_pods(node):
-            if pod.pod.uid in state.drain.evicted or _is_announced(state, pod, comparable=comparable):
-                uids.add(pod.pod.uid)
+            if pod.key.uid in state.drain.evicted or _is_announced(state, pod, comparable=comparable):
+                uids.add(pod.key.uid)
     return tuple(sorted(uids))
 
 
@@ -212,7 +212,7 @@ def _is_announced(state: MachineState, pod: PodRun, *, comparable: bool) -> bool
 
     A resume reads the batch's progress from the cluster, so that progress makes no difference between two records.
     """
-    if pod.pod.uid not in state.drain.batch:
+    if pod.key.uid not in state.drain.batch:
         return False
     return comparable or (pod.step.awaits_eviction and state.closing is None)
 
@@ -249,7 +249,7 @@ def _encode_pod(state: MachineState, pod: PodRun, *, comparable: bool) -> Stored
     step = PodStep.PENDING if pod.step is PodStep.GATE else pod.step  # gates are always evaluated again
     if _is_announced(state, pod, comparable=comparable):
         step = PodStep.EVICT
-    stored = StoredPod(*pod.pod, step, outage=pod.outage_accepted, late=pod.is_late)
+    stored = StoredPod(*pod.key, step, outage=pod.outage_accepted, late=pod.is_late)
 
     if pod.unknown_server is not None:
         stored.server = _encode_tracker(pod.unknown_server)
@@ -262,7 +262,7 @@ def _encode_pod(state: MachineState, pod: PodRun, *, comparable: bool) -> Stored
     if pod.successor is not None:
         stored.successor = pod.successor.uid
         stored.successor_node = pod.successor_node
-        stored.successor_name = pod.successor.name if pod.successor.name != pod.pod.name else None
+        stored.successor_name = pod.successor.name if pod.successor.name != pod.key.name else None
     if pod.watermark is not None and not comparable:
         stored.zxid = int(pod.watermark.zxid)
         stored.znodes = pod.watermark.znodes
@@ -304,7 +304,7 @@ def find_plan_size_error(state: MachineState) -> str:
     fullest = max(plan.nodes, key=lambda node: len(node.others), default=None)
     worst_case = [_build_largest_node(node, plan.options, is_current=node is fullest) for node in plan.nodes]
 
-    evicted = frozenset(pod.pod.uid for node in worst_case for pod in node.pods)
+    evicted = frozenset(pod.key.uid for node in worst_case for pod in node.pods)
     worst_state = replace(state.with_nodes(tuple(worst_case)), drain=replace(state.drain, evicted=evicted))
     return find_record_size_error(encode_record(worst_state), len(worst_case))
 
@@ -468,10 +468,10 @@ def _decode_pod(stored: StoredPod, ensembles: Sequence[EnsembleKey]) -> PodRun:
 
     successor = None
     if stored.successor:
-        successor = PodKey(stored.ns, stored.successor_name or stored.pod, stored.successor)
+        successor = PodKey(stored.ns, stored.successor_name or stored.name, stored.successor)
     znodes = None if stored.znodes is UNSET else stored.znodes
     return PodRun(
-        PodKey(stored.ns, stored.pod, stored.uid),
+        PodKey(stored.ns, stored.name, stored.uid),
         member=stored.ensemble is not None,
         step=stored.step,
         ensemble=ensembles[stored.ensemble] if stored.ensemble is not None else None,

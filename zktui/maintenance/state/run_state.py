@@ -171,6 +171,11 @@ class StartState(Struct, frozen=True):
     """What the resume found in the members' containers. A new run has shown that in its review."""
 
 
+class ForbiddenPeriod(NamedTuple):
+    first_at: float
+    last_at: float
+
+
 class LeaseState(Struct, frozen=True):
     """The run's Leases, which `engine.lease_renewal` maintains. Each mapping is by namespace."""
 
@@ -188,7 +193,7 @@ class LeaseState(Struct, frozen=True):
     """The comparable form of the record that is being written."""
     retry_at: float = float("-inf")
     """The earliest time for the next Lease write, after one was rejected or got no response."""
-    forbidden: Mapping[str, tuple[float, float]] = {}
+    forbidden: Mapping[str, ForbiddenPeriod] = {}
     """The times of the first and the last 403 since the last successful renewal."""
     observations: Mapping[str, tuple[str, float]] = {}
     """The resourceVersion of another holder's Lease and the time since which it has been unchanged."""
@@ -251,11 +256,16 @@ class DrainState(Struct, frozen=True):
     """
 
 
+class SeenBoot(NamedTuple):
+    boot_id: str
+    at: float
+
+
 class HoldState(Struct, frozen=True):
     """The state of the hold step, and of the wait for the node that follows it."""
 
     heartbeat: Heartbeat = Heartbeat()
-    reboot_seen: tuple[str, float] | None = None
+    reboot_seen: SeenBoot | None = None
     """The current node's new boot ID, and the time at which it was first read. A pause resets it."""
     journaled_wait: str = ""
     """The last wait for --exec or --until that was journaled."""
@@ -378,16 +388,16 @@ class MachineState(Struct, frozen=True):
 
         names = self._list_past_names(pod)
         for member in plan.members:
-            is_same_pod = member.pod.name in names and member.pod.namespace == pod.pod.namespace
+            is_same_pod = member.pod.name in names and member.pod.namespace == pod.key.namespace
             if is_same_pod and member.ensemble == pod.ensemble:
                 return member
         return None
 
     def _list_past_names(self, pod: PodRun) -> set[str]:
         """Return the names of the pod and of its predecessors. The plan lists the member under the oldest name."""
-        predecessors = {moved.successor.uid: moved.pod for moved in self.iter_pods() if moved.successor is not None}
-        names = {pod.pod.name}
-        predecessor = predecessors.get(pod.pod.uid)
+        predecessors = {moved.successor.uid: moved.key for moved in self.iter_pods() if moved.successor is not None}
+        names = {pod.key.name}
+        predecessor = predecessors.get(pod.key.uid)
         while predecessor is not None and predecessor.name not in names:
             names.add(predecessor.name)
             predecessor = predecessors.get(predecessor.uid)
@@ -534,7 +544,7 @@ class StepContext:
     def update_pod(self, uid: str, **fields: Any) -> PodRun:
         """Update the current node's pod with this original UID. A new step restarts its timer, unless it is a retry."""
         node = self.node
-        old = next(pod for pod in node.pods if pod.pod.uid == uid)
+        old = next(pod for pod in node.pods if pod.key.uid == uid)
         new = replace(old, **fields)
         if new == old:  # Each snapshot updates every pod of a busy node, and changes few.
             return old

@@ -196,7 +196,7 @@ def list_other_cluster_drills(state_dir: Path, context: ClusterContext) -> tuple
 
 def _is_same_cluster(recovery: DrillRecovery, context: ClusterContext) -> bool:
     """Compare the context as well as the address, because tunnels can give several clusters the same address."""
-    return recovery.server == context.server and recovery.connection_flags.context in ("", context.context)
+    return recovery.server == context.server and recovery.connection_flags.context in ("", context.name)
 
 
 def _iter_unfinished(state_dir: Path) -> Iterator[DrillRecovery]:

@@ -189,5 +189,5 @@ def is_applied_by_zktui(document: Unstructured) -> bool:
 
 def build_kubectl_prefix(context: ClusterContext, namespace: str) -> tuple[str, ...]:
     """Return the start of a kubectl command for this cluster and namespace."""
-    flags = command_hints.ConnectionFlags.for_any_shell(context.context, context.kubeconfig)
+    flags = command_hints.ConnectionFlags.for_any_shell(context.name, context.kubeconfig)
     return tuple(shlex.split(flags.format_kubectl(namespace=namespace)))

@@ -43,10 +43,10 @@ def build_legend(
     return members.pad_right(max(0, room - members.cell_length)) + _GAP + signs
 
 
-def _list_facts(view: ClusterView, ensemble: EnsembleView, member: Member) -> list[str]:
+def _list_facts(view: ClusterView, ensemble_view: EnsembleView, member: Member) -> list[str]:
     pod = member.pod
     facts = [member.role.label]
-    started = pod.get_start_time(ensemble.ensemble.get_owner_group(pod).container)
+    started = pod.get_start_time(ensemble_view.ensemble.get_owner_group(pod).container)
     if started is not None:
         facts.append(f"up {format_age(view.timestamp - started)}")
     if pod.restarts:

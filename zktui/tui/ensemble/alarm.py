@@ -28,7 +28,7 @@ def list_voters_taken_down(run: Run, key: EnsembleKey) -> tuple[PodRun, ...]:
     taken_down: list[PodRun] = []
     for node in run.nodes:
         for pod in node.pods:
-            is_voter = pod.member and pod.ensemble == key and pod.pod.name not in observers
+            is_voter = pod.member and pod.ensemble == key and pod.key.name not in observers
             if is_voter and pod.step.is_possibly_down:
                 taken_down.append(pod)
     return tuple(taken_down)

@@ -216,10 +216,14 @@ def _iter_crowded_node_alerts(
             yield Alert(prefix + message, ((ensemble.key, CROWDED_NODE),), critical=False, suggestion=suggestion)
 
 
-def format_ensemble_name(ensemble: EnsembleView, view: ClusterView) -> str:
+def format_ensemble_name(ensemble_view: EnsembleView, view: ClusterView) -> str:
     """Return the ensemble's name, with its namespace if the view has ensembles in several namespaces."""
     multi_namespace = len({other.ensemble.namespace for other in view.ensembles}) > 1
-    return f"{ensemble.ensemble.namespace}/{ensemble.ensemble.name}" if multi_namespace else ensemble.ensemble.name
+    return (
+        f"{ensemble_view.ensemble.namespace}/{ensemble_view.ensemble.name}"
+        if multi_namespace
+        else ensemble_view.ensemble.name
+    )
 
 
 def _iter_quorum_alerts(
@@ -279,7 +283,7 @@ def _find_problems(ensemble: EnsembleView, view: ClusterView, activity: RunActiv
     run = activity.run
     in_maintenance: set[str] = set()
     if run is not None and not run.status.has_ended:
-        in_maintenance = {pod.pod.name for pod in list_voters_taken_down(run, ensemble.key)}
+        in_maintenance = {pod.key.name for pod in list_voters_taken_down(run, ensemble.key)}
 
     in_other_run: set[str] = set()
     for other in activity.other_runs:

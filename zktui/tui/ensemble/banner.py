@@ -68,21 +68,21 @@ class Drop(enum.IntEnum):
 
 
 def build_location_parts(
-    context: ClusterContext, ensemble: EnsembleView | None, read_only: bool, contexts: ShortNames
+    context: ClusterContext, ensemble_view: EnsembleView | None, read_only: bool, contexts: ShortNames
 ) -> tuple[StatusPart, ...]:
     """Build the parts for the program name, context, namespace and ensemble, and the demo and read-only labels."""
-    path = (ensemble.ensemble.namespace, ensemble.ensemble.name) if ensemble else ()
+    path = (ensemble_view.ensemble.namespace, ensemble_view.ensemble.name) if ensemble_view else ()
 
     def build_part(context_width: int, rest: tuple[str, ...], priority: int) -> StatusPart:
         spans = [Span("zktui  ", Tone.KEY)] if priority >= Drop.PROGRAM else []
-        spans.append(Span(contexts.shorten(context.context, context_width), Tone.STRONG))
+        spans.append(Span(contexts.shorten(context.name, context_width), Tone.STRONG))
         for name in rest:
             spans += [Span(" / ", Tone.DIM), Span(name)]
         return StatusPart(tuple(spans), priority)
 
     parts = [
         chain_parts(
-            build_part(2 * len(context.context), path, Drop.CONTEXT_PREFIX),
+            build_part(2 * len(context.name), path, Drop.CONTEXT_PREFIX),
             build_part(24, path, Drop.PROGRAM),
             build_part(24, path, Drop.NAMESPACE),
             build_part(24, path[1:], Drop.ENSEMBLE),

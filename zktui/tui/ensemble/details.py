@@ -132,8 +132,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
 
     async def _read_metrics(self) -> None:
         if (found := self._find_member(self._painter.view)) is not None:
-            ensemble, member = found
-            self._metrics = await self._session.members.read_counters(ensemble.ensemble, member.pod)
+            ensemble_view, member = found
+            self._metrics = await self._session.members.read_counters(ensemble_view.ensemble, member.pod)
             self._show_description(self._painter.view)
 
     def _show_description(self, view: ClusterView) -> None:

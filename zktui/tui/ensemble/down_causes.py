@@ -21,22 +21,22 @@ class DownCauses:
         self._session = session
         self._monitor: CauseMonitor | None = None
 
-    def update(self, view: ClusterView, ensemble: EnsembleView | None) -> Sequence[AbsenceCause]:
+    def update(self, view: ClusterView, ensemble_view: EnsembleView | None) -> Sequence[AbsenceCause]:
         """Return the causes that are known by now. This never waits."""
-        if ensemble is None or not _has_member_down(ensemble) or SourceKind.PODS in view.list_stale_sources():
+        if ensemble_view is None or not _has_member_down(ensemble_view) or SourceKind.PODS in view.list_stale_sources():
             if self._monitor is not None:
                 self._monitor.update(())
             return ()
-        from zktui.core.diagnosis.absences import (
+        from zktui.core.diagnosis.absences import (  # noqa: PLC0415  # rarely needed
             CauseFinder,
             CauseMonitor,
-            find_absences,  # noqa: PLC0415  # rarely needed
+            find_absences,
         )
 
         session = self._session
         if self._monitor is None:
             self._monitor = CauseMonitor(CauseFinder(session.logs, session.clock, session.objects), session.clock)
-        absences = find_absences(ensemble.ensemble, ensemble.members, ensemble.config)
+        absences = find_absences(ensemble_view.ensemble, ensemble_view.members, ensemble_view.config)
         return self._monitor.update(absences)
 
     async def close(self) -> None:

@@ -100,7 +100,7 @@ def _build_connecting_state(view: ClusterView, context: ClusterContext) -> Empty
     waiting = starting or [SourceKind.OTHER_PODS.label]
     return EmptyState(
         EmptyReason.CONNECTING,
-        headline=f"Connecting to {context.context}…",
+        headline=f"Connecting to {context.name}…",
         lines=(f"Waiting for {', '.join(waiting)} from {context.server}.",),
         tone=Tone.DIM,
     )

@@ -337,15 +337,15 @@ class EnsemblePane(GridPane):
         if self._view is None:
             return
         uid = self.grid.cursor_uid
-        ensemble = self._ensemble
-        members = ensemble.members if ensemble else ()
+        ensemble_view = self._ensemble
+        members = ensemble_view.members if ensemble_view else ()
         member = next((member for member in members if member.pod.uid == uid), None)
-        if ensemble is None or member is None:
+        if ensemble_view is None or member is None:
             self._detail.show(StatusLine())
             return
 
-        config_known = ensemble.config is not None and uid in ensemble.config.server_ids
-        container = ensemble.ensemble.get_owner_group(member.pod).container
+        config_known = ensemble_view.config is not None and uid in ensemble_view.config.server_ids
+        container = ensemble_view.ensemble.get_owner_group(member.pod).container
         load = self._get_load(member)
         line = build_detail_line(member, self._view, config_known=config_known, container=container, load=load)
         self._detail.show(line)

@@ -104,8 +104,8 @@ def _summarize_run(run: UnfinishedRun) -> OtherRun:
     members_down: set[tuple[str, str]] = set()
     for node in run.nodes:
         for entry in node.pods:
-            if entry.member and entry.pod.name in run.members_down:
-                members_down.add((entry.pod.namespace, entry.pod.name))
+            if entry.member and entry.key.name in run.members_down:
+                members_down.add((entry.key.namespace, entry.key.name))
 
     return OtherRun(
         owner=get_owner(run),

@@ -19,13 +19,13 @@ from zktui.util.text import format_age, format_size
 
 
 def describe_server(
-    view: ClusterView, ensemble: EnsembleView, member: Member, load: MemberLoad, reply: Reply[ServerMetrics] | None
+    view: ClusterView, ensemble_view: EnsembleView, member: Member, load: MemberLoad, reply: Reply[ServerMetrics] | None
 ) -> Iterator[PageRow]:
     """Yield the server's facts. `reply` is None until its counters have been read."""
     report = member.report
     yield build_heading(f"ZooKeeper {report.version}".strip())
     yield build_field("role", build_role_span(member, view.at), Span(f"  {report.error}".rstrip(), Tone.WAITING))
-    started = member.pod.get_start_time(ensemble.ensemble.get_owner_group(member.pod).container)
+    started = member.pod.get_start_time(ensemble_view.ensemble.get_owner_group(member.pod).container)
     if started is not None:
         yield build_field("uptime", format_age(view.timestamp - started))
     if not member.role.is_serving:

@@ -24,7 +24,7 @@ class TopLine(CancelOnRemoveMixin, StatusBar):
         self._session = session
         self._painter = painter
         self._ensemble_key = key
-        apply_context_color(self, session.config.resolve_context(session.context.context).banner)
+        apply_context_color(self, session.config.resolve_context(session.context.name).banner)
 
     def on_mount(self) -> None:
         self.add_cleanup(self._painter.subscribe(self.guard_callback(self._paint)))

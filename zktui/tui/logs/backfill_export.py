@@ -128,14 +128,14 @@ class BackfillExportMixin(Pane):
         pods: Sequence[Pod] | None = None,
         markers: Sequence[LogLine] = (),
     ) -> None:
-        ensemble = self._ensemble
-        if ensemble is None:
+        ensemble_view = self._ensemble
+        if ensemble_view is None:
             return
         self.backfill_status = f"{status}…"
         self._log_view.post_message(self._log_view.Changed())
 
         pods = pods or self._list_visible_pods()
-        containers = [(pod, ensemble.ensemble.get_log_container(pod)) for pod in pods]
+        containers = [(pod, ensemble_view.ensemble.get_log_container(pod)) for pod in pods]
 
         async def fetch() -> None:
             history = LogHistoryReader(self._session.logs)

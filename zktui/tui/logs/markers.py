@@ -88,7 +88,7 @@ class MarkerTracker:
             self._last_seq = events[-1].seq
             members = {member.pod.name for member in ensemble.members}
             for node in engine.run.nodes:
-                members.update(pod.pod.name for pod in node.pods if pod.ensemble == ensemble.key)
+                members.update(pod.key.name for pod in node.pods if pod.ensemble == ensemble.key)
             for event in select_markers(events):
                 self._add_marker(to_step_marker(engine.run.id, event, members))
 

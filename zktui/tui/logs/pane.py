@@ -136,7 +136,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
 
     def show(
         self,
-        ensemble: EnsembleView | None,
+        ensemble_view: EnsembleView | None,
         stale_since: str = "",
         unresponsive_since: Mapping[str, str] = NO_UNRESPONSIVE_MEMBERS,
     ) -> None:
@@ -145,7 +145,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         `stale_since` is the time since which the API server has been unavailable, or "". `unresponsive_since` maps
         member names to the time since which they have not responded, because their last lines may be old.
         """
-        key = ensemble.key if ensemble else None
+        key = ensemble_view.key if ensemble_view else None
         if key != self._ensemble_key:
             self._ensemble_key = key
             self._feed.stop()
@@ -154,7 +154,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             self._log_view.clear()
             self._log_view.update_filter(hidden_pods=frozenset[str]())
 
-        names = tuple(dict.fromkeys(member.pod.name for member in ensemble.members)) if ensemble else ()
+        names = tuple(dict.fromkeys(member.pod.name for member in ensemble_view.members)) if ensemble_view else ()
         if names != self._member_names:
             self._member_names = names
             self._log_view.set_members(names)
@@ -168,10 +168,10 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             self._log_view.set_class(bool(stale_since), "-stale")
             self._update_title()
 
-        self._ensemble = ensemble
-        if ensemble is not None:
-            self._markers.update(ensemble)
-            self._feed.set_pods(ensemble.ensemble, [member.pod for member in ensemble.members])
+        self._ensemble = ensemble_view
+        if ensemble_view is not None:
+            self._markers.update(ensemble_view)
+            self._feed.set_pods(ensemble_view.ensemble, [member.pod for member in ensemble_view.members])
 
     # -- title
 

@@ -84,11 +84,11 @@ class PreviousLogPane(LogPane):
 
     def _refresh_pod(self) -> str:
         """Take the pod's current state, and return the container to read, or "" if the pod is gone."""
-        for ensemble in self._session.store.get_view().ensembles:
-            for member in ensemble.members:
+        for ensemble_view in self._session.store.get_view().ensembles:
+            for member in ensemble_view.members:
                 if member.pod.uid == self._pod.uid:
                     self._pod = member.pod
-                    return ensemble.ensemble.get_log_container(member.pod)
+                    return ensemble_view.ensemble.get_log_container(member.pod)
         return ""
 
     def _set_empty_message(self, message: str) -> None:

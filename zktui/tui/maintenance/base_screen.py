@@ -55,7 +55,7 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
 
     def compose(self) -> ComposeResult:
         with Horizontal(id="title") as title:
-            apply_context_color(title, self.session.config.resolve_context(self.session.context.context).banner)
+            apply_context_color(title, self.session.config.resolve_context(self.session.context.name).banner)
             yield Static(id="heading")
             yield Static(id="context")
         yield from self.compose_body()
@@ -104,7 +104,7 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
     def _render_context(self) -> Content:
         """Show the context, shortened only if it would leave the heading too little room."""
         room = max(COMPACT_WIDTH, get_app(self).size.width - MIN_HEADING_WIDTH - 2)
-        name = get_context_names(self).shorten(self.session.context.context, room)
+        name = get_context_names(self).shorten(self.session.context.name, room)
         spans = [Span(f" {name} ", Tone.DIM)]
         if self.session.maintenance.read_only:
             spans.append(Span(" READ-ONLY ", Tone.WAITING))

@@ -90,7 +90,7 @@ OVERRIDE_RISKS = {
 
 def build_override_dialog(gate: Gate, pod: PodRun) -> ConfirmScreen:
     """Confirm overriding one gate for one step, and list every gate that is failing. The pod's name must be typed."""
-    name = pod.pod.name
+    name = pod.key.name
     others = [other for other in pod.gates if other.name is not gate.name and other.status is not GateStatus.OK]
     lines = [
         build_line(f"Override the {gate.name.label} check for {name}.", Tone.STRONG),

@@ -61,8 +61,10 @@ def build_summary_rows(
         if names:
             rows.append(build_row(mark, f"{text}: {summarize_names(names, 2)}", shorten=True))
 
-    if (ensemble := view.get_ensemble(selected_key)) is not None:
-        rows.append(build_row(note, Span(f"{ensemble.ensemble.name}: {ensemble.quorum.describe()}", Tone.DIM)))
+    if (ensemble_view := view.get_ensemble(selected_key)) is not None:
+        rows.append(
+            build_row(note, Span(f"{ensemble_view.ensemble.name}: {ensemble_view.quorum.describe()}", Tone.DIM))
+        )
     return rows
 
 

@@ -357,7 +357,7 @@ def format_command_line(
     `redact` is applied to the user's own texts before they are quoted, because quoting would disguise a secret.
     """
     context = session.context
-    connection = ConnectionFlags(context.context if context.kubeconfig else "", context.kubeconfig)
+    connection = ConnectionFlags(context.name if context.kubeconfig else "", context.kubeconfig)
     command = connection.format_zktui(*_list_scope_flags(session, ensemble), "maintain", *nodes)
 
     values = options_to_json(options)

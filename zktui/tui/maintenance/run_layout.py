@@ -360,7 +360,7 @@ class RunLayout(Vertical):
 def _choose_activity(move: Move, last_read: PodActivity | None) -> PodActivity | None:
     """Return the activity to show for a moving member, or None if its current pod has yet to be read."""
     if move.member is None:
-        return last_read or PodActivity(move.pod.pod)
+        return last_read or PodActivity(move.pod.key)
     if last_read is not None and last_read.pod == move.member.pod.key:
         return last_read
     return None

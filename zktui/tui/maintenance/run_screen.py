@@ -193,11 +193,11 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
             self._activity = None
             return
 
-        ensemble = self.session.store.get_view().get_ensemble(move.pod.ensemble)
-        if move.member is not None and ensemble is not None:
+        ensemble_view = self.session.store.get_view().get_ensemble(move.pod.ensemble)
+        if move.member is not None and ensemble_view is not None:
             pod = move.member.pod
             session = self.session
-            container = ensemble.ensemble.get_owner_group(pod).container
+            container = ensemble_view.ensemble.get_owner_group(pod).container
             self._activity = await read_activity(
                 session.objects, session.logs, pod, container=container, previous=self._activity
             )
@@ -412,7 +412,7 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         elif gate is not None and pod is not None:
             self._confirm_and_send(
                 dialogs.build_override_dialog(gate, pod),
-                RunCommand(CommandKind.OVERRIDE, gate=gate.name, confirmation=pod.pod.name),
+                RunCommand(CommandKind.OVERRIDE, gate=gate.name, confirmation=pod.key.name),
             )
 
     def _confirm_and_send(self, dialog: ConfirmScreen, command: RunCommand) -> None:

@@ -20,14 +20,14 @@ if TYPE_CHECKING:
 
 
 def iter_operation_commands(
-    app: App[object], session: Session, painter: Painter, runner: OperationRunner, ensemble: EnsembleView | None
+    app: App[object], session: Session, painter: Painter, runner: OperationRunner, ensemble_view: EnsembleView | None
 ) -> Iterator[SystemCommand]:
     """Yield the palette's commands. Each opens a preview screen, and nothing changes until the user confirms there."""
     # Imported on first use, to keep the first paint fast.
     from zktui.tui.operations.operation_screen import OperationScreen  # noqa: PLC0415
 
     def open_operation(operation: Operation | None) -> None:
-        key = ensemble.key if ensemble is not None else None
+        key = ensemble_view.key if ensemble_view is not None else None
         app.push_screen(OperationScreen(session, painter, runner, operation, key=key))
 
     if runner.active_run is not None:
@@ -38,7 +38,7 @@ def iter_operation_commands(
         yield _build_deploy_command(app, session, open_operation)
 
     # Rollouts and drills support only ensembles that consist of a single StatefulSet.
-    sts_view = ensemble if ensemble is not None and ensemble.ensemble.is_statefulset else None
+    sts_view = ensemble_view if ensemble_view is not None and ensemble_view.ensemble.is_statefulset else None
     if sts_view is not None and session.objects is not None:
         yield from _iter_rollout_commands(app, session, sts_view, open_operation)
     if session.drills is not None:

@@ -275,7 +275,7 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
             return
         context = parse_context(run.report.plan)
         if context is not None and context.server != self._session.context.server:
-            self.notify(f"This run belongs to context {context.context}. Switch to it to see the logs.", markup=False)
+            self.notify(f"This run belongs to context {context.name}. Switch to it to see the logs.", markup=False)
             return
         self.dismiss(run)
 

@@ -97,7 +97,7 @@ def _describe_leftovers(run: Run) -> list[str]:
 
     missing: list[str] = []
     for node in run.nodes:
-        missing += [pod.pod.name for pod in node.pods if pod.member and pod.step.is_possibly_down]
+        missing += [pod.key.name for pod in node.pods if pod.member and pod.step.is_possibly_down]
     if missing:
         lines.append(f"Not rejoined yet: {summarize_names(missing)}.")
     return lines

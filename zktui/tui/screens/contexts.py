@@ -53,7 +53,7 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
         yield from (pane, KeyBar())
 
     def on_mount(self) -> None:
-        current = self._session.context.context
+        current = self._session.context.name
         names = self._session.context.contexts or (current,)
         marks = {current: build_cell("● current", Tone.SAFE)}
         self._grid.set_rows([TableRow(name, (build_cell(name), marks.get(name, build_cell("")))) for name in names])

@@ -168,7 +168,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._down_causes = DownCauses(session)
 
         self._banner = Banner(id="banner")
-        apply_context_color(self._banner, session.config.resolve_context(session.context.context).banner)
+        apply_context_color(self._banner, session.config.resolve_context(session.context.name).banner)
         self._tabs = PaneTabs(TABS, id="tabs")
         self._empty_state_text = Static(id="empty-state", markup=False)
         self._top_row = Horizontal(id="top", classes="-shown")
@@ -215,7 +215,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             if len(warnings) > 1:
                 message += f"\n{len(warnings) - 1} more. Run zktui status to list them."
             self.notify(message, severity="warning", timeout=20, markup=False)
-        if reason := self._session.config.guard_error_reason(self._session.context.context):
+        if reason := self._session.config.guard_error_reason(self._session.context.name):
             self.notify(reason, severity="error", timeout=20, markup=False)
 
     async def on_unmount(self) -> None:
@@ -507,7 +507,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     def _iter_operation_commands(self, ensemble: EnsembleView | None) -> Iterable[SystemCommand]:
         return iter_operation_commands(
-            get_app(self), self._session, self._painter, runner=self._operation_runner, ensemble=ensemble
+            get_app(self), self._session, self._painter, runner=self._operation_runner, ensemble_view=ensemble
         )
 
     def _make_check_command(self, *chapters: Chapter) -> Callable[[], None]:

@@ -86,18 +86,18 @@ def _build_status_lines(session: Session) -> list[Content]:
     run = engine.run if engine is not None and not engine.run.status.has_ended else None
 
     lines: list[Content] = []
-    for ensemble in view.ensembles:
-        quorum = ensemble.quorum
+    for ensemble_view in view.ensembles:
+        quorum = ensemble_view.quorum
         sign, tone = get_health_mark(quorum)
-        if run is not None and ensemble.key in run.plan.ensembles:
-            indicator = build_safety_indicator(run, ensemble.key, quorum)
+        if run is not None and ensemble_view.key in run.plan.ensembles:
+            indicator = build_safety_indicator(run, ensemble_view.key, quorum)
             sign = f"{indicator.sign} {indicator.label}"
             tone = SEVERITY_TONES[indicator.severity]
-        lines.append(to_content(Span(sign, tone), Span(f"  {ensemble.ensemble.name}: {quorum.describe()}")))
+        lines.append(to_content(Span(sign, tone), Span(f"  {ensemble_view.ensemble.name}: {quorum.describe()}")))
 
     if run is not None:
         first_quorum = next(
-            (ensemble.quorum for ensemble in view.ensembles if ensemble.key in run.plan.ensembles), None
+            (ensemble_view.quorum for ensemble_view in view.ensembles if ensemble_view.key in run.plan.ensembles), None
         )
         headline = build_run_headline(run, first_quorum, session.clock.now())
         status = Span(f"{headline.sign} {headline.label}", SEVERITY_TONES[headline.severity])

@@ -70,7 +70,8 @@ class OrderedKeysApp(HookedApp):
         await super().on_event(event)
 
     async def intercept_key(self, key: str) -> bool:
-        event, self._pending_key = self._pending_key, None
+        event = self._pending_key
+        self._pending_key = None
         if event is None:
             return False
         focused = self.focused

@@ -110,7 +110,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
             router=self._router,
         )
         self._history = NavigationHistory(
-            session.settings.state_dir, f"{session.context.context} {session.context.server}"
+            session.settings.state_dir, f"{session.context.name} {session.context.server}"
         )
         self._key: EnsembleKey | None = None
         self._serving = False

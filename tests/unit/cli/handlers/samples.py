@@ -42,7 +42,7 @@ STAGING_CONTEXT = ClusterContext("staging", "c", "https://staging:6443", "ann", 
 LEASE_DENIED = ReadFailure("the lease default/zktui-maintenance", 'cannot get resource "leases"', denied=True)
 PROD_RUN = JournaledRun(
     "20261123-210635-ab12",
-    dataclasses.replace(STAGING_CONTEXT, context="prod", server="https://prod:6443"),
+    dataclasses.replace(STAGING_CONTEXT, name="prod", server="https://prod:6443"),
     "ann@laptop/1",
     RunStatus.RUNNING,
     (),

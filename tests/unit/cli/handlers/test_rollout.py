@@ -165,7 +165,7 @@ async def test_deploy_tells_lost_reply_from_rejection(reply, result, exit_code, 
     world = RolloutSimulator()
     clients = replace(world.make_clients(), objects=FailingClient(world, "statefulsets"))
     session = Mock(rollouts=RolloutService(clients, read_only=False), settings=Settings())
-    session.configure_mock(**{"context.namespace": "default", "context.context": "c"})
+    session.configure_mock(**{"context.namespace": "default", "context.name": "c"})
     assert await run_deploy(session, build_deploy_request(parse_args("deploy", "-y", "-o", "json"))) == exit_code
     output = capsys.readouterr()
     assert json.loads(output.out)["result"] == result

@@ -70,7 +70,7 @@ async def test_new_shortage_resists_an_override_and_ends_when_space_is_freed(har
     harness.cluster.on_evict = lambda pod: harness.members.storage.update({"zk-2": SHORT} if "zk" in pod.name else {})
     engine = await start_run(harness, ALL_NODES)
     pod = await wait_for_shortage(harness, engine)
-    engine.send_command(RunCommand(CommandKind.OVERRIDE, pod.pod.name))
+    engine.send_command(RunCommand(CommandKind.OVERRIDE, pod.key.name))
     inspected, deadline = len(harness.members.inspections), harness.clock.now() + 60
     await harness.clock.advance_until(lambda: harness.clock.now() >= deadline, 600)
     assert len(list_member_evictions(harness)) == 1

@@ -41,6 +41,7 @@ from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import EvictPod
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import decode_record, encode_record
 from zktui.maintenance.state.waits import Awaited
 
@@ -212,7 +213,7 @@ def test_next_eviction(case, expected):
     ctx = case.apply(evict.advance_drain)
     assert summarize(ctx) == expected
     evictions = {effect.pod.uid for effect in list_evictions(ctx)}
-    queued = {pod.pod.uid for pod in ctx.node.pods if pod.step.awaits_eviction} & ctx.state.drain.batch
+    queued = {pod.key.uid for pod in ctx.node.pods if pod.step.awaits_eviction} & ctx.state.drain.batch
     assert evictions | queued == set(list_recorded_evictions(ctx))
     assert len(evictions) == (expected.count(" ") if expected.startswith("evict") else 0)
 
@@ -245,7 +246,7 @@ def test_only_a_snapshot_that_may_decide_an_eviction_bypasses_the_cache(for_gate
 )
 def test_order_of_members(case, expected):
     ctx = case.context
-    assert [pod.pod.name for pod in evict.order_members(ctx, list(ctx.node.pods))] == expected
+    assert [pod.key.name for pod in evict.order_members(ctx, list(ctx.node.pods))] == expected
 
 
 @for_each(
@@ -266,17 +267,17 @@ def test_first_pod_to_announce(case, expected):
 @for_each(
     {
         "announced with open gates": (
-            MEMBER.track("zk-0", gates=(OPEN,)).track("web-1").state(intent=("evict", "uid-zk-0")),
+            MEMBER.track("zk-0", gates=(OPEN,)).track("web-1").state(intent=Intent(IntentVerb.EVICT, "uid-zk-0")),
             True,
         ),
         "announced with a closed gate": (
-            MEMBER.track("zk-0", gates=(OPEN, CLOSED)).state(intent=("evict", "uid-zk-0")),
+            MEMBER.track("zk-0", gates=(OPEN, CLOSED)).state(intent=Intent(IntentVerb.EVICT, "uid-zk-0")),
             False,
         ),
-        "announced for a pod on another node": (MEMBER.state(intent=("evict", "uid-zk-1")), False),
-        "a cordon is announced": (MEMBER.state(intent=("cordon", "uid-zk-0")), False),
+        "announced for a pod on another node": (MEMBER.state(intent=Intent(IntentVerb.EVICT, "uid-zk-1")), False),
+        "a cordon is announced": (MEMBER.state(intent=Intent(IntentVerb.CORDON, "uid-zk-0")), False),
         "nothing is announced": (MEMBER, False),
-        "after the last node": (MEMBER.state(intent=("evict", "uid-zk-0")).run(current=1), False),
+        "after the last node": (MEMBER.state(intent=Intent(IntentVerb.EVICT, "uid-zk-0")).run(current=1), False),
     }
 )
 def test_eviction_is_imminent(case, expected):
@@ -293,9 +294,11 @@ NOT_READ = None
         "ordinary pod is next": row(MEMBER.track("web-1"), max_age=NOT_READ),
         "ordinary pod is terminating": row(MEMBER.track("web-1", PodStep.TERMINATING), max_age=NOT_READ),
         "announced member goes as soon as the last pod is gone": row(
-            MEMBER.track("web-1", PodStep.TERMINATING).state(intent=("evict", "uid-zk-0")), max_age=0.0
+            MEMBER.track("web-1", PodStep.TERMINATING).state(intent=Intent(IntentVerb.EVICT, "uid-zk-0")), max_age=0.0
         ),
-        "unknown server is announced": row(SERVER.track("zk-0").state(intent=("evict", "uid-web-1")), max_age=NOT_READ),
+        "unknown server is announced": row(
+            SERVER.track("zk-0").state(intent=Intent(IntentVerb.EVICT, "uid-web-1")), max_age=NOT_READ
+        ),
         "resume among ordinary pods": row(MEMBER.track("web-1").state(snapshot=None), max_age=STORAGE_MAX_AGE),
         "drain without a member": row(WEB, max_age=NOT_READ),
         "member is already evicted": row(MEMBER.track("zk-0", PodStep.DELETED), max_age=NOT_READ),

@@ -25,7 +25,9 @@ from zktui.maintenance.engine import finish, lease_renewal
 from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, NodeStep, PodStep, RunStatus
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.state.effects import AppendEvent, CreateLease, ReadSnapshot, UpdateLease
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import encode_record
+from zktui.maintenance.state.run_state import ForbiddenPeriod
 
 NEW = THREE.lease_state(held={}, renewed_at={}, acquired=frozenset())
 MISSING, FREE, TAKEN = NEW.read("leases", ABSENT), NEW.lease_is(holder=""), NEW.lease_is(holder="bob")
@@ -80,7 +82,7 @@ def resuming(case, record="old"):
 
 
 def forbidden(case, first_ago, last_ago):
-    return case.lease_state(forbidden={"default": (NOW - first_ago, NOW - last_ago)})
+    return case.lease_state(forbidden={"default": ForbiddenPeriod(NOW - first_ago, NOW - last_ago)})
 
 
 OLD_VERSION = "6"
@@ -178,7 +180,7 @@ def announce_eviction(ctx):
 
 
 def announced(case):
-    case = case.state(intent=("evict", "uid"))
+    case = case.state(intent=Intent(IntentVerb.EVICT, "uid"))
     return case.lease_state(stored_record=encode_record(case.context.state, comparable=True))
 
 
@@ -229,7 +231,9 @@ MIDWAY = BATCH.track("web-1", PodStep.DELETED).drain_state(evicted=frozenset({"u
         "between evictions of ordinary pods": row(MIDWAY, journaled=False),
         "after the drain": row(MIDWAY.track("web-2", PodStep.DELETED).at(NodeStep.DRAINED), journaled=True),
         "pause between evictions": row(MIDWAY.run(status=RunStatus.PAUSED), journaled=True),
-        "uncordon announced between evictions": row(MIDWAY.state(intent=("uncordon", "node-1")), journaled=True),
+        "uncordon announced between evictions": row(
+            MIDWAY.state(intent=Intent(IntentVerb.UNCORDON, "node-1")), journaled=True
+        ),
         "half-drained node that is to be cordoned again": row(MIDWAY.at(NodeStep.ACQUIRE), journaled=True),
         "unknown server is next": row(MIDWAY.track("web-2", unknown_server=ReplacementTracker()), journaled=True),
     }

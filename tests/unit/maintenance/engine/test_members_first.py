@@ -19,6 +19,7 @@ from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork
 from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.waits import Awaited
 from zktui.tui.maintenance.panels.safety import build_run_headline
 
@@ -103,7 +104,11 @@ def test_fifteen_seconds_start_over_with_a_new_drain():
 
 
 def test_announced_member_is_put_back_if_the_pod_leaves_after_all():
-    case = DUE.track("zk-0", PodStep.GATE).state(intent=("evict", "uid-zk-0")).track("disk-1", PodStep.TERMINATING)
+    case = (
+        DUE.track("zk-0", PodStep.GATE)
+        .state(intent=Intent(IntentVerb.EVICT, "uid-zk-0"))
+        .track("disk-1", PodStep.TERMINATING)
+    )
     ctx = case.apply(evict.advance_drain)
     assert (ctx.state.intent, ctx.node.pods[1].step) == (None, PodStep.PENDING)
 

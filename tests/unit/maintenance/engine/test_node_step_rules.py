@@ -430,4 +430,4 @@ def test_drain(case, has_lease, expected):
 
 def test_pods_are_listed_once_after_the_cordon():
     ctx = advance_again(advance(UNLISTED.unannounced), UNLISTED.add(make_other_pod("late-1")))
-    assert [pod.pod.name for pod in ctx.node.pods] == ["web-1", "zk-0"]
+    assert [pod.key.name for pod in ctx.node.pods] == ["web-1", "zk-0"]

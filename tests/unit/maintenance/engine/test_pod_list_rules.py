@@ -25,7 +25,7 @@ def list_node(case):
 
 
 def get_run(case, name):
-    return next(pod for pod in list_node(case).pods if pod.pod.name == name)
+    return next(pod for pod in list_node(case).pods if pod.key.name == name)
 
 
 def with_agent(*reads):
@@ -91,7 +91,7 @@ MOVED = THREE.add(make_other_pod("old-1"), make_other_pod("web-1")).track("zk-1"
     }
 )
 def test_pods_are_listed_in_eviction_order(case, expected):
-    assert [pod.pod.name for pod in list_node(case).pods] == expected
+    assert [pod.key.name for pod in list_node(case).pods] == expected
 
 
 @for_each(
@@ -133,4 +133,4 @@ def test_pod_is_new_unless_it_was_planned_or_listed_or_stays():
     ctx = case.at(name="node-4").second.context
     other, own = ctx.run.plan.nodes
     ctx.update_run(plan=replace(ctx.run.plan, nodes=(replace(other, members=()), own)))
-    assert [pod.pod.name for pod in list_pods(ctx.state, ctx.snapshot, ctx.node).new_pods] == ["web-1"]
+    assert [pod.key.name for pod in list_pods(ctx.state, ctx.snapshot, ctx.node).new_pods] == ["web-1"]

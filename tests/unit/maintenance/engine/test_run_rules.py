@@ -45,7 +45,13 @@ from zktui.maintenance.state.effects import (
 )
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import encode_record
-from zktui.maintenance.state.run_state import PauseReason, QuorumObservation, StepContext, Surroundings
+from zktui.maintenance.state.run_state import (
+    ForbiddenPeriod,
+    PauseReason,
+    QuorumObservation,
+    StepContext,
+    Surroundings,
+)
 from zktui.maintenance.state.waits import Awaited
 
 NEXT = THREE.at(NodeStep.ACQUIRE)
@@ -260,7 +266,7 @@ def test_pod_that_lands_after_someone_elses_uncordon_is_drained_too():
         ctx.update(snapshot=case.snapshot)
         node_steps.advance_node(ctx, has_leases=True)
         assert ctx.node.step is NodeStep.DRAIN
-    assert "late-1" in [pod.pod.name for pod in ctx.node.pods]
+    assert "late-1" in [pod.key.name for pod in ctx.node.pods]
 
 
 def take_step(case, event):
@@ -281,7 +287,9 @@ STRANDED = MOVED.track("zk-0", PodStep.UNSCHEDULABLE).at(NodeStep.REJOIN)
 @for_each(
     {
         "wait at the gates uses the cache": row(DRAINING),
-        "announced eviction bypasses the cache": row(DRAINING.state(intent=("evict", "uid-zk-0")), uncached=True),
+        "announced eviction bypasses the cache": row(
+            DRAINING.state(intent=Intent(IntentVerb.EVICT, "uid-zk-0")), uncached=True
+        ),
         "node's pods are first listed uncached": row(DRAINING.drain_state(pods_listed=False), uncached_node_pods=True),
         "gates before the cordon use the cache": row(NEXT),
         "Lease in doubt bypasses the cache": row(HELD.lease_state(held={}), uncached=True),
@@ -517,7 +525,7 @@ def test_step_that_follows_a_snapshot(case, expected):
         "run that lost its Lease starts no node": (THREE.lease_is(holder="bob"), "pending"),
         "run whose Lease is forbidden only checks its node": (
             THREE.read("leases", DENIED).lease_state(
-                forbidden={"default": (NOW, NOW)}, renewed_at={"default": NOW - 2}
+                forbidden={"default": ForbiddenPeriod(NOW, NOW)}, renewed_at={"default": NOW - 2}
             ),
             "claim",
         ),

@@ -90,7 +90,7 @@ def test_skip_during_drain_evicts_no_more_pods_from_node() -> None:
     schedule = run_with_skip(lambda s: at_step(NodeStep.DRAIN)(s) and "web-1" in s.list_evicted_names())
     assert_first_node_skipped(schedule)
     assert schedule.list_evicted_names() == ["web-1", "web-2", "zk-1"]
-    zk0 = next(p for p in schedule.state.run.nodes[0].pods if p.pod.name == "zk-0")
+    zk0 = next(p for p in schedule.state.run.nodes[0].pods if p.key.name == "zk-0")
     assert zk0.step is PodStep.SKIPPED
 
 

@@ -45,7 +45,7 @@ from zktui.maintenance.model.run import (
     PodStep,
 )
 from zktui.maintenance.state import node_annotations
-from zktui.maintenance.state.run_state import Heartbeat, QuorumObservation
+from zktui.maintenance.state.run_state import Heartbeat, QuorumObservation, SeenBoot
 from zktui.maintenance.state.waits import Awaited
 
 WITH_QUORUM = {THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "zk-1", (NOW, NOW))}
@@ -151,7 +151,7 @@ def test_seconds_until_the_user_can_release_a_node(case, expected):
 
 
 AFTER_COMMAND = NEVER_HELD.given(exec=COMMAND).at(work=SUCCEEDED)
-AFTER_REBOOT = AFTER_COMMAND.given(until=Until.REBOOTED).hold_state(reboot_seen=("b", NOW))
+AFTER_REBOOT = AFTER_COMMAND.given(until=Until.REBOOTED).hold_state(reboot_seen=SeenBoot("b", NOW))
 WAITS = NodeStep.UNCORDON  # the node stays at this step, and nothing is sent
 
 

@@ -35,7 +35,7 @@ from zktui.maintenance.model.node_work import (
 from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import AttachExec, StopExec, UpdateLease
-from zktui.maintenance.state.run_state import Heartbeat
+from zktui.maintenance.state.run_state import Heartbeat, SeenBoot
 from zktui.maintenance.state.waits import Awaited
 
 QUORUM_UNKNOWN = DUE.observed_state(quorums={})
@@ -46,7 +46,9 @@ PEER_NOT_READY = CONTROL_PLANE.node("node-2", ready=False)
 def rebooted(case, heartbeats=1):
     """Return the case in which the node has a new boot ID, and its kubelet has sent heartbeats since."""
     case = case.node(info=NEW_BOOT).at(health=NodeHealth(OLD_BOOT, NEW_BOOT))
-    return case.hold_state(reboot_seen=("b", NOW - 5), heartbeat=Heartbeat("node-1", "1", NOW - 5, "1", heartbeats))
+    return case.hold_state(
+        reboot_seen=SeenBoot("b", NOW - 5), heartbeat=Heartbeat("node-1", "1", NOW - 5, "1", heartbeats)
+    )
 
 
 CUT_OFF = ended(REBOOTING, ExecStatus.FAILED, SSH_DISCONNECT_CODE)
@@ -119,7 +121,7 @@ MOVED = with_successor(DELETED)
         "--until rebooted needs no --exec": (rebooted(REBOOTING.given(exec=None).at(work=NodeWork("a"))), "completed"),
         "rebooted node must send a heartbeat": (rebooted(REBOOTING, heartbeats=0), "wait"),
         "heartbeats of an earlier boot do not count": (
-            rebooted(REBOOTING).hold_state(reboot_seen=("x", NOW - 5)),
+            rebooted(REBOOTING).hold_state(reboot_seen=SeenBoot("x", NOW - 5)),
             "wait",
         ),
         "rebooted node must be Ready": (rebooted(REBOOTING).node(ready=None), "wait"),
@@ -178,7 +180,7 @@ def test_drains_before_the_command_do_not_count_against_its_retry():
 
 def test_repeated_drain_finds_the_pod_that_has_landed():
     ctx = after(advance(LANDED), LANDED).apply(node_steps.advance_node, has_leases=True)
-    assert [pod.pod.name for pod in ctx.node.pods] == ["web-1"]
+    assert [pod.key.name for pod in ctx.node.pods] == ["web-1"]
 
 
 def test_node_check_does_not_use_up_the_hold_timeout_of_the_command():
@@ -291,7 +293,7 @@ def with_health(case, **fields):
         "--until replaced expects no reboot": (CUT_OFF.given(until=Until.REPLACED), WaitKind.ORDINARY),
         "rebooted node only lacks a heartbeat": (rebooted(CUT_OFF), WaitKind.HEARTBEAT),
         "heartbeat is overdue 15 s after the reboot": (
-            rebooted(CUT_OFF).hold_state(reboot_seen=("b", NOW - 15)),
+            rebooted(CUT_OFF).hold_state(reboot_seen=SeenBoot("b", NOW - 15)),
             WaitKind.ORDINARY,
         ),
         "no heartbeat is promised before they are counted": (

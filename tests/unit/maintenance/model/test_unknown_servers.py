@@ -28,7 +28,7 @@ TRACKER = ReplacementTracker("rs-1", "zoo1", frozenset({"a", "b"}), responds=Tru
 
 def test_record_without_trackers_is_decoded() -> None:
     record = decode_record(LEGACY_RECORD)
-    assert [(pod.pod.name, pod.unknown_server) for pod in record.nodes[0].pods] == [("web-1", None), ("zk-0", None)]
+    assert [(pod.key.name, pod.unknown_server) for pod in record.nodes[0].pods] == [("web-1", None), ("zk-0", None)]
 
 
 def test_tracker_is_stored_after_its_node_is_finished() -> None:
@@ -37,7 +37,7 @@ def test_tracker_is_stored_after_its_node_is_finished() -> None:
     first, *rest = base_state.run.nodes
     finished_node = replace(first, step=NodeStep.VERIFIED, pods=(server, *first.pods))
     text = encode_record(base_state.with_nodes((finished_node, *rest)))
-    trackers = {pod.pod.name: pod.unknown_server for pod in decode_record(text).nodes[0].pods}
+    trackers = {pod.key.name: pod.unknown_server for pod in decode_record(text).nodes[0].pods}
     assert trackers["my-zk-0"] == TRACKER and "web-1" not in trackers
 
     rng = random.Random(7)

@@ -6,6 +6,7 @@ from tests.unit.maintenance.cases import HOLDER, RUN_ID, THREE, TIMESTAMP, make_
 from zktui.core.kube.objects import NodeInfo
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkOutcome
 from zktui.maintenance.model.run import JournalEvent, NodeStep, RunStatus
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import LeaseRecord
 
 CORDONED = THREE.cordoned_by(RUN_ID)
@@ -13,8 +14,8 @@ DRAINING = THREE.own_cordon(NodeStep.DRAIN)
 HEALTH = NodeHealth(NodeInfo("a"), NodeInfo("a"))
 MEMBER = THREE.get_pod("zk-0")
 WEB = make_other_pod("web-0")
-CORDON = ("cordon", "node-1")
-EVICTION = ("evict", MEMBER.uid)
+CORDON = Intent(IntentVerb.CORDON, "node-1")
+EVICTION = Intent(IntentVerb.EVICT, MEMBER.uid)
 UNSTARTED = NodeWork()
 COMPLETED = NodeWork(outcome=WorkOutcome.COMPLETED)
 

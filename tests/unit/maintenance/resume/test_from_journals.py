@@ -125,7 +125,7 @@ async def test_journal_records_cluster_without_secrets(tmp_path: Path, server: s
     await make_interrupted_run(tmp_path, context)
     (path,) = iter_journals(tmp_path)
     recorded = find_context(read_journal(path))
-    assert recorded is not None and (recorded.context, recorded.namespace) == ("prod", "zoo")
+    assert recorded is not None and (recorded.name, recorded.namespace) == ("prod", "zoo")
     assert b"secret" not in path.read_bytes()
 
 
@@ -136,7 +136,7 @@ def test_new_journal_records_current_cluster_in_first_event(tmp_path: Path) -> N
     journal.append(JournalEvent(0, 2.0, "reply", "done"))
     first, second = read_journal(journal.path)
     recorded = find_context([first])
-    assert recorded is not None and recorded.context == "prod" and find_context([second]) is None
+    assert recorded is not None and recorded.name == "prod" and find_context([second]) is None
 
 
 async def test_journals_from_0_1_open_without_cluster(tmp_path: Path) -> None:

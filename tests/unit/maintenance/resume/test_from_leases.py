@@ -327,7 +327,7 @@ async def test_abandon_reports_member_still_in_stabilization_period(tmp_path: Pa
     assert service.task is not None
     run = await harness.run_until_complete(service.task)
     member = next(p for p in run.nodes[0].pods if p.member)
-    assert f"{member.pod.name} (stabilizing: 0s of 2s)" in run.message, run.message
+    assert f"{member.key.name} (stabilizing: 0s of 2s)" in run.message, run.message
 
 
 async def test_failed_run_resumes_once_cause_is_fixed(tmp_path: Path) -> None:

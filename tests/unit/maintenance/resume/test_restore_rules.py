@@ -239,7 +239,7 @@ def test_earlier_eviction(step, past, evicted, attempts, evicted_at, unwatched):
 )
 def test_other_pods_from_the_journal(case, node, deleted_at, others):
     pods = resume(case, past=PastEviction(WEB.key, node, deleted_at=deleted_at)).node.pods
-    assert [pod.pod for pod in pods if not pod.member] == others
+    assert [pod.key for pod in pods if not pod.member] == others
 
 
 @for_each(

@@ -82,9 +82,9 @@ class Coverage:
                 continue
             if old_node.step is not node.step:
                 self.hits["node", old_node.step.value, node.step.value] += 1
-            old_pods = {p.pod.uid: p for p in old_node.pods}
+            old_pods = {p.key.uid: p for p in old_node.pods}
             for pod in node.pods:
-                old_pod = old_pods.get(pod.pod.uid)
+                old_pod = old_pods.get(pod.key.uid)
                 if old_pod is not None and old_pod.step is not pod.step:
                     self.hits["pod", old_pod.step.value, pod.step.value] += 1
                 for gate in pod.gates if old_pod is None or old_pod.gates is not pod.gates else ():

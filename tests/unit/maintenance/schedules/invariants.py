@@ -332,7 +332,7 @@ class InvariantChecker:
 
     def _assert_goes_last(self, engine: SimEngine, member: SimPod) -> None:
         """Of the pods that the run evicts, only one that its single-pod PDB has refused for 15 s may remain."""
-        listed = {pod.pod.uid for pod in engine.state.run.node.pods if not pod.member and pod.step != "stays"}
+        listed = {pod.key.uid for pod in engine.state.run.node.pods if not pod.member and pod.step != "stays"}
         for pod in self.world.pods.values():
             if pod.uid in listed and pod.deletion_timestamp is None:
                 guard = self.world.guards.get(pod.uid)

@@ -413,5 +413,5 @@ class SimEngine:
         for pod in node.pods if node is not None else ():
             is_server = pod.member or pod.unknown_server is not None
             if is_server and any(gate.name is name and not gate.is_open for gate in pod.gates):
-                return pod.pod
+                return pod.key
         return None

@@ -11,6 +11,7 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.plan import GateName, Plan
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.run_state import DrainState, MachineState, StartState, UserRequests
 
 ENSEMBLE = Ensemble(StatefulSet("default", "zk", "sts", selector=Selector.from_labels({"app": "zk"})), "zk")
@@ -54,7 +55,7 @@ def make_state(options: Options = NON_DEFAULT_OPTIONS) -> MachineState:
         run,
         (ENSEMBLE,),
         "ann@laptop/1 (run-1)",
-        intent=("evict", "u1"),
+        intent=Intent(IntentVerb.EVICT, "u1"),
         start=StartState(timestamp=1_800_000_000.0, part=3),
         drain=DrainState(
             evicted=frozenset({"u0", "u1", "of-a-node-long-over"}), overrides=frozenset({("u1", GateName.BUDGET)})

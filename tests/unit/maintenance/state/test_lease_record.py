@@ -36,7 +36,7 @@ def test_record_round_trips() -> None:
         ("node-2", "n2", NodeStep.PENDING, False),
     ]
     web, zk0, zk1 = record.nodes[0].pods
-    assert (web.pod, web.member, web.step) == (PodKey("web", "web-1", "w1"), False, PodStep.DELETED)
+    assert (web.key, web.member, web.step) == (PodKey("web", "web-1", "w1"), False, PodStep.DELETED)
     assert (zk0.member, zk0.ensemble, zk0.step) == (True, ENSEMBLE.key, PodStep.SCHEDULED)
     assert (zk0.successor, zk0.successor_node) == (PodKey("default", "zk-0", "u9"), "node-4")
     assert zk1.step is PodStep.PENDING, "gates are evaluated again after a resume"

@@ -36,7 +36,7 @@ async def detach_and_resume(tmp_path: Path, *, local: bool) -> tuple[Harness, Ru
 
 
 def get_evicted_pods(run: Run) -> dict[str, PodRun]:
-    return {pod.pod.name: pod for node in run.nodes for pod in node.pods if pod.attempts}
+    return {pod.key.name: pod for node in run.nodes for pod in node.pods if pod.attempts}
 
 
 def render_run(run: Run) -> str:
@@ -57,4 +57,4 @@ async def test_summary_counts_evictions_from_before_resume(tmp_path: Path) -> No
 async def test_remote_resume_counts_members_without_eviction_times(tmp_path: Path) -> None:
     _, run = await detach_and_resume(tmp_path, local=False)
     members = [pod for pod in get_evicted_pods(run).values() if pod.member]
-    assert {pod.pod.name: pod.evicted_at for pod in members} == {"zk-0": None, "zk-1": None}
+    assert {pod.key.name: pod.evicted_at for pod in members} == {"zk-0": None, "zk-1": None}

@@ -250,7 +250,7 @@ async def test_drill_of_other_context_with_same_server_is_listed_separately(tmp_
     harness.write_checker.members_without_data = frozenset({"zk-1"})
     await run_drill(harness)
     assert len(list_unfinished_drills(tmp_path, CLUSTER_CONTEXT)) == 1
-    other_context = replace(CLUSTER_CONTEXT, context="staging")
+    other_context = replace(CLUSTER_CONTEXT, name="staging")
     assert list_unfinished_drills(tmp_path, other_context) == ()
     assert len(list_other_cluster_drills(tmp_path, other_context)) == 1
 

@@ -63,12 +63,12 @@ class _ExecCredential(msgspec.Struct, rename="camel"):
     status: _ExecCredentialStatus | None = None
 
 
-def run_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) -> PluginCredential:
+def run_plugin(resolved: ResolvedContext, spec: ExecConfig, *, foreground: bool) -> PluginCredential:
     """Run the user's exec plugin. `foreground` means that no UI owns the terminal, so the plugin may prompt.
 
     Raises `CredentialsRejectedError` if the plugin fails or returns no credential, and `UsageError` if it cannot start.
     """
-    process = _start_plugin(context, spec, foreground=foreground)
+    process = _start_plugin(resolved, spec, foreground=foreground)
     output, stderr = _wait_for_plugin(process, spec.command, foreground=foreground)
     if process.returncode != 0:
         reason = f"The credential plugin {spec.command} failed with exit code {process.returncode}"
@@ -79,7 +79,7 @@ def run_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) 
     return _parse_credential(spec.command, spec.api_version, output)
 
 
-def _start_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) -> subprocess.Popen[bytes]:
+def _start_plugin(resolved: ResolvedContext, spec: ExecConfig, *, foreground: bool) -> subprocess.Popen[bytes]:
     command = spec.command
     mode = spec.interactive_mode
     has_terminal = foreground and sys.stdin is not None and sys.stdin.isatty()  # pyright: ignore[reportUnnecessaryComparison]
@@ -97,7 +97,7 @@ def _start_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: boo
             raise FileNotFoundError(2, "not found in $PATH")
         return subprocess.Popen(  # noqa: S603 - the command comes from the user's own kubeconfig
             [executable, *spec.args],
-            env=_build_environment(context, spec, interactive),
+            env=_build_environment(resolved, spec, interactive),
             stdin=None if interactive else subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=None if interactive else subprocess.PIPE,
@@ -163,10 +163,10 @@ def _sanitize(text: str) -> str:
     return redact_secrets(sanitize(" ".join(words)))
 
 
-def _build_environment(context: ResolvedContext, spec: ExecConfig, interactive: bool) -> dict[str, str]:
+def _build_environment(resolved: ResolvedContext, spec: ExecConfig, interactive: bool) -> dict[str, str]:
     request: dict[str, Any] = {"interactive": interactive}
     if spec.provide_cluster_info:
-        request["cluster"] = _build_cluster_info(context.context.server, context.cluster)
+        request["cluster"] = _build_cluster_info(resolved.context.server, resolved.cluster)
     exec_info = {"kind": "ExecCredential", "apiVersion": spec.api_version, "spec": request}
 
     environment = dict(os.environ)

@@ -66,13 +66,13 @@ def validate_provider(provider: AuthProvider, user_label: str) -> None:
             raise UsageError(f"The auth-provider oidc of {user_label} has no {name}.", "Fix the kubeconfig.")
 
 
-def get_id_token(context: ResolvedContext, provider: AuthProvider, refresh_margin: float) -> tuple[str, float]:
+def get_id_token(resolved: ResolvedContext, provider: AuthProvider, refresh_margin: float) -> tuple[str, float]:
     """Return an ID token and its expiry, refreshing it if possible when under `refresh_margin` seconds remain.
 
     Raises `UsageError` or `CredentialsRejectedError`.
     """
     config = provider.config
-    user_label = context.user_label
+    user_label = resolved.user_label
     register_secrets(*(config.get(name, "") for name in ("id-token", "refresh-token", "client-secret")))
     token = config.get("id-token", "")
     expires_at = _parse_expiry(token, user_label) if token else 0.0
@@ -91,10 +91,10 @@ def get_id_token(context: ResolvedContext, provider: AuthProvider, refresh_margi
         raise
 
     register_secrets(*new_tokens.values())
-    if context.user_file is not None:
+    if resolved.user_file is not None:
         # If the kubeconfig has changed or is not writable, this session still uses the new tokens.
         with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
-            _save_tokens(context.user_file, context.context.user, new_tokens)
+            _save_tokens(resolved.user_file, resolved.context.user, new_tokens)
     return new_tokens["id-token"], _parse_expiry(new_tokens["id-token"], user_label)
 
 

@@ -162,7 +162,7 @@ def _resolve_context(
     paths = os.pathsep.join(str(file.path) for file in files)
     default_namespace = entry.namespace or "default"
     cluster_context = ClusterContext(
-        context=name,
+        name=name,
         cluster=entry.cluster,
         server=server,
         user=entry.user,
@@ -204,7 +204,7 @@ def _make_no_credentials_error(resolved: ResolvedContext) -> UsageError:
     is_undefined = resolved.user_file is None and resolved.context.user
     reason = "which is not in the kubeconfig" if is_undefined else "which has no credentials"
     user = resolved.context.user or "(none)"
-    return UsageError(f"Context {resolved.context.context} refers to user {user}, {reason}.", FIX_KUBECONFIG_HINT)
+    return UsageError(f"Context {resolved.context.name} refers to user {user}, {reason}.", FIX_KUBECONFIG_HINT)
 
 
 def has_credentials(user: UserEntry) -> bool:
@@ -355,7 +355,7 @@ def _load_in_cluster(context: str | None, namespace: str | None) -> ResolvedCont
     port = os.environ.get("KUBERNETES_SERVICE_PORT", "443")
     server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
     cluster_context = ClusterContext(
-        context=IN_CLUSTER_CONTEXT,
+        name=IN_CLUSTER_CONTEXT,
         cluster=IN_CLUSTER_CONTEXT,
         server=server,
         user="service account",

@@ -200,7 +200,7 @@ class ApiEndpoint:
         if not self.context.kubeconfig or not can_reread(self.context.kubeconfig):  # no kubeconfig means in-cluster
             return self._resolved
         try:
-            reloaded = load_context(self.context.kubeconfig, self.context.context, self.context.namespace)
+            reloaded = load_context(self.context.kubeconfig, self.context.name, self.context.namespace)
         except UsageError as error:  # the file may be partly written
             self._reload_error = str(error)
             return self._resolved
@@ -210,7 +210,7 @@ class ApiEndpoint:
         if (current.server, current.cluster, current.user) != (original.server, original.cluster, original.user):
             user = current.user or "(none)"
             self._reload_error = (
-                f"The kubeconfig changed: context {current.context} now points to {current.server} as user {user}. "
+                f"The kubeconfig changed: context {current.name} now points to {current.server} as user {user}. "
                 f"zktui is still using {original.server}. Restart zktui to switch."
             )
             return self._resolved
@@ -245,7 +245,7 @@ class ApiEndpoint:
         server_name = resolved.cluster.tls_server_name
         kube_log.debug(
             "context %s: server=%s namespace=%s verify=%s, %s",
-            self.context.context,
+            self.context.name,
             urlsplit(self.server)._replace(path="").geturl(),  # a gateway's path prefix may hold a key
             self.context.namespace,
             material is not None and material.verify,

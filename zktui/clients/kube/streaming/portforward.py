@@ -31,7 +31,8 @@ from zktui.core.kube.objects import PodKey
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer, WriteableBuffer
 
-DATA, ERROR = 0, 1
+DATA = 0
+ERROR = 1
 TUNNELED_SPDY = UpgradeProtocol("WebSocket", ("SPDY/3.1+portforward.k8s.io",))
 PROTOCOLS = (
     UpgradeProtocol("WebSocket", ("v4.channel.k8s.io",)),
@@ -118,6 +119,7 @@ class PortForwardDialer:
         relay_end.setblocking(False)
         relay = _ForwardRelay(remote, relay_end, _create_codec(protocol, port), state)
         relay.feed(buffered)
+
         if not self._pump.add(relay):
             caller_end.close()
             raise DialError("zktui is shutting down")
@@ -198,6 +200,7 @@ class _ForwardRelay:
         except FrameError as error:
             self._end_remote(f"port-forward protocol error: {error}", lost=True)
             return
+
         for channel, payload in chunks:
             if channel == DATA and payload:
                 self.to_local += payload
@@ -207,6 +210,7 @@ class _ForwardRelay:
         self.to_remote += self.channels.outgoing
         self.channels.outgoing.clear()
         self.state.acked_at = self.channels.pong_at
+
         if self.channels.ended or (self.had_data and DATA in self.channels.closed_channels):
             self._end_remote("")
         elif DATA in self.channels.closed_channels and self.deadline is None and not self.remote_ended:
@@ -218,7 +222,8 @@ class _ForwardRelay:
         if lost and DATA in self.channels.closed_channels:
             return  # The pod's side had already closed the connection cleanly.
         if reason and not self.had_data and not self.state.error:
-            self.state.error, self.state.lost = reason, lost
+            self.state.error = reason
+            self.state.lost = lost
 
     def _read_remote(self) -> None:
         # Read until it would block, because bytes that TLS has already decrypted do not wake the selector.

@@ -8,10 +8,11 @@ has a 140-byte reply and is not logged. Like `srvr`, it succeeds only while the 
 from __future__ import annotations
 
 import asyncio
+import enum
 import re
 from dataclasses import dataclass
 from functools import partial
-from typing import Literal, NamedTuple, cast
+from typing import NamedTuple, cast
 
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.core.interfaces import Clock, Dialer
@@ -39,6 +40,13 @@ _MAX_REPLY_BYTES = 65536
 _QUORUM_MODES = (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.OBSERVER)
 _LEADER_REQUEST = b"GET /commands/leader HTTP/1.1\r\nHost: localhost\r\n\r\n"
 _CONTENT_LENGTH_PATTERN = re.compile(rb"\r\ncontent-length: *(\d+)\r\n", re.IGNORECASE)
+
+
+class ParseFailure(enum.Enum):
+    """Why received bytes are not a `LeaderReply`."""
+
+    INCOMPLETE = enum.auto()
+    INVALID = enum.auto()
 
 
 class LeaderReply(NamedTuple):
@@ -73,16 +81,18 @@ class AdminConnection(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         self._buffer += data
         reply = parse_leader_reply(bytes(self._buffer))
-        if reply is None:
+        if reply is ParseFailure.INCOMPLETE:
             return
         self._buffer.clear()
         if self._sent_at is not None:
             self.latency = (self.latency + asyncio.get_running_loop().time() - self._sent_at) / 2
             self._sent_at = None
-        if reply is False:
+        if reply is ParseFailure.INVALID:
             self.unsupported = True
             self.close()
-        self._resolve_waiter(reply or None)
+            self._resolve_waiter(None)
+        else:
+            self._resolve_waiter(reply)
 
     def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002  # `srvr` will show the cause.
         self._transport = None
@@ -230,24 +240,24 @@ def _get_stable_stats(report: MemberReport) -> tuple[object, ...]:
     return report.mode, report.zxid, report.version, report.outstanding, report.znodes
 
 
-def parse_leader_reply(response: bytes) -> LeaderReply | Literal[False] | None:
-    """Parse an HTTP response to `leader`. Return False if it is not understood, and None if it is incomplete."""
+def parse_leader_reply(response: bytes) -> LeaderReply | ParseFailure:
+    """Parse an HTTP response to `leader`."""
     head, separator, body = response.partition(b"\r\n\r\n")
     if not separator:
-        return False if len(response) > _MAX_REPLY_BYTES else None
+        return ParseFailure.INVALID if len(response) > _MAX_REPLY_BYTES else ParseFailure.INCOMPLETE
 
     length_header = _CONTENT_LENGTH_PATTERN.search(head + b"\r\n")
     if length_header is None:
-        return False
+        return ParseFailure.INVALID
     length = int(length_header[1])
     if length > _MAX_REPLY_BYTES or not head.startswith(b"HTTP/1.1 200 "):
-        return False
+        return ParseFailure.INVALID
     if len(body) < length:
-        return None
+        return ParseFailure.INCOMPLETE
 
     reply = parse_object(body)
     is_leader = reply.get("is_leader")
     leader = reply.get("leader_id")
     if reply.get("error") is not None or not isinstance(is_leader, bool) or not isinstance(leader, int):
-        return False
+        return ParseFailure.INVALID
     return LeaderReply(is_leader, leader)

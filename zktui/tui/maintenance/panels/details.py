@@ -204,4 +204,4 @@ def _iter_other_pod_rows(node: NodeRun) -> Iterator[PageRow]:
     for pod in leaving[:MAX_OTHER_PODS]:
         note = pod.note or pod.last_reply
         status = Span(f"  {note}", Tone.DIM)
-        yield build_row("   ", [Span(f"{pod.pod.namespace}/{pod.pod.name}"), status])
+        yield build_row("   ", [Span(f"{pod.key.namespace}/{pod.key.name}"), status])

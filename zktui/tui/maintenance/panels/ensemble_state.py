@@ -87,7 +87,7 @@ def discount_evicted_members(view: EnsembleView, run: Run, now: float) -> Ensemb
     """
     evicted: set[str] = set()
     for node in run.nodes:
-        evicted.update(pod.pod.uid for pod in node.pods if pod.member and pod.step.is_down)
+        evicted.update(pod.key.uid for pod in node.pods if pod.member and pod.step.is_down)
     if view.remote_voters or not any(member.pod.uid in evicted for member in view.members):
         return view
 

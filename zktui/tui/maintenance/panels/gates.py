@@ -82,7 +82,7 @@ def _is_waiting(gate: Gate) -> bool:
 
 def _build_heading(pod: PodRun, age: float) -> PageRow:
     suffix = [Span(f" ({format_elapsed(age)} ago)", Tone.STALE)] if age > EVIDENCE_MAX_AGE else []
-    return build_row(" ", [Span(f"Pre-eviction checks for {pod.pod.name}", Tone.DIM), *suffix], shorten=True)
+    return build_row(" ", [Span(f"Pre-eviction checks for {pod.key.name}", Tone.DIM), *suffix], shorten=True)
 
 
 def _iter_failing_rows(gate: Gate, label: str, view: RunView, indent: str) -> Iterator[PageRow]:

@@ -43,7 +43,7 @@ class Move(Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        return self.pod.pod.name
+        return self.pod.key.name
 
     @property
     def is_missing(self) -> bool:
@@ -57,7 +57,7 @@ class Move(Struct, frozen=True):
 
     @property
     def replacement(self) -> Member | None:
-        return self.member if self.member is not None and self.member.pod.uid != self.pod.pod.uid else None
+        return self.member if self.member is not None and self.member.pod.uid != self.pod.key.uid else None
 
     @property
     def is_deleted(self) -> bool:
@@ -87,7 +87,7 @@ def list_moves(run: Run, members: Mapping[EnsembleKey, Sequence[Member]], now: f
             if pod.member and (pod.step.is_possibly_down or pod.step is PodStep.REJOINED):
                 ensemble_members = members.get(pod.ensemble) if pod.ensemble is not None else None
                 move = _build_move(node.name, pod, ensemble_members, now)
-                moves.append(replace(move, label=run.plan.name_pod(pod.pod)))
+                moves.append(replace(move, label=run.plan.name_pod(pod.key)))
     return tuple(moves)
 
 
@@ -102,7 +102,7 @@ def _build_move(node: str, pod: PodRun, members: Sequence[Member] | None, now: f
     if replacement is not None:
         return Move(node, pod, _rate_replacement(replacement, now), replacement)
 
-    original = next((member for member in members if member.pod.uid == pod.pod.uid), None)
+    original = next((member for member in members if member.pod.uid == pod.key.uid), None)
     is_untouched = original is not None and not original.pod.is_terminating
     if pod.step is PodStep.EVICT and is_untouched:
         return Move(node, pod, MoveStatus.EVICTING, original)
@@ -119,4 +119,4 @@ def _is_replacement(member: Member, pod: PodRun) -> bool:
     """Search as the engine does, because the run may have ended before it saw the replacement."""
     if pod.successor is not None and member.pod.uid == pod.successor.uid:
         return True
-    return member.pod.uid != pod.pod.uid and bool(find_successors(pod.pod, pod.tracker, (member.pod,)))
+    return member.pod.uid != pod.key.uid and bool(find_successors(pod.key, pod.tracker, (member.pod,)))

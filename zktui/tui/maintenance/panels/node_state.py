@@ -147,7 +147,7 @@ def _list_member_names(node: NodeRun, plan: NodePlan) -> tuple[str, ...]:
     """Return the members that the run has found on the node, or the planned ones until it has listed the pods."""
     if not node.pods and not node.step.is_finished:
         return tuple(member.pod.name for member in plan.members)
-    return tuple(pod.pod.name for pod in node.pods if pod.member)
+    return tuple(pod.key.name for pod in node.pods if pod.member)
 
 
 def _add_node_checks(steps: list[Step], run: Run, node: NodeRun) -> tuple[Step, ...]:

@@ -233,16 +233,16 @@ def _describe_pod_wait(run: Run, node: NodeRun, gated: PodRun | None, moves: Seq
     refused = next((pod for pod in node.remaining_ordinary_pods if pod.is_retried), None)
 
     if refused is not None and gated is None and all(move.is_deleted for move in moving):
-        return f"Waiting to evict {refused.pod.qualified_name}."
+        return f"Waiting to evict {refused.key.qualified_name}."
     if moving and node.step is not NodeStep.UNCORDON:
         return _describe_move(moving[0])
     if gated is not None and any(not gate.is_open for gate in run.gates):
-        return f"Waiting to evict {run.plan.name_pod(gated.pod)}."
+        return f"Waiting to evict {run.plan.name_pod(gated.key)}."
     return None
 
 
 def _describe_block(run: Run, pod: PodRun) -> str:
-    name = run.plan.name_pod(pod.pod)
+    name = run.plan.name_pod(pod.key)
     if pod.step is PodStep.TERMINATING:
         return f"{name} is stuck in Terminating."
     if pod.step is PodStep.UNSCHEDULABLE:

@@ -88,7 +88,7 @@ def test_kubeconfigs_are_merged_and_first_current_context_wins(
     merged.write_text(merged.read_text().replace("current-context: here", "current-context: other"))
     monkeypatch.setenv("KUBECONFIG", os.pathsep.join([str(first), str(tmp_path / "missing"), str(merged)]))
     connection = connect(namespace="apps")
-    assert (connection.context.context, connection.context.namespace) == ("here", "apps")
+    assert (connection.context.name, connection.context.namespace) == ("here", "apps")
     connection.prepare()
     assert connection.version == "v1.37.2"
     connection.close()

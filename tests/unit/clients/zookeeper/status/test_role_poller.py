@@ -23,7 +23,13 @@ from tests.unit.clients.zookeeper.servers import (
 )
 from tests.unit.clocks import OffsetClock
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
-from zktui.clients.zookeeper.status.role_poller import STATS_MAX_AGE, AdminConnection, LeaderReply, parse_leader_reply
+from zktui.clients.zookeeper.status.role_poller import (
+    STATS_MAX_AGE,
+    AdminConnection,
+    LeaderReply,
+    ParseFailure,
+    parse_leader_reply,
+)
 from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, ServerMode
 from zktui.demo.kubelet import zk_distribution
@@ -192,14 +198,14 @@ async def test_missing_adminserver_falls_back_to_srvr_and_is_not_redialed(member
 @pytest.mark.parametrize(
     ("reply", "expected"),
     [
-        (b"", None),
-        (b"HTTP/1.1 200 OK\r\nContent-Length: 36\r\n\r\n{", None),
+        (b"", ParseFailure.INCOMPLETE),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 36\r\n\r\n{", ParseFailure.INCOMPLETE),
         (b'HTTP/1.1 200 OK\r\ncontent-length: 36\r\n\r\n{"is_leader": false, "leader_id": 3}\n', LeaderReply(False, 3)),
-        (b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]", False),
-        (b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{]", False),
-        (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", False),
-        (b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n", False),
-        (b"x" * 70_000, False),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]", ParseFailure.INVALID),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{]", ParseFailure.INVALID),
+        (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", ParseFailure.INVALID),
+        (b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n", ParseFailure.INVALID),
+        (b"x" * 70_000, ParseFailure.INVALID),
     ],
 )
 def test_parse_leader_reply_handles_partial_and_invalid_responses(reply: bytes, expected: object) -> None:
