@@ -10,6 +10,7 @@ PIP := $(PY) -m pip --quiet --disable-pip-version-check
 PYTEST := $(PY) -m pytest -n auto --dist loadfile
 # Marker expressions; pyproject.toml describes the markers.
 FAST := (not (cluster or slow) or smoke) and not explore
+UNIT := not (cluster or slow or explore or heavy)
 ALL := not (e2e or tour or bench or packages)
 VERSION := $(shell sed -n 's/^__version__ = "\(.*\)"/\1/p' zktui/__init__.py)
 RELEASE_FILES := $(addprefix dist/zktui-$(VERSION),.tar.gz -py3-none-any.whl -image.tar.gz)
@@ -58,8 +59,8 @@ chaos: test-tools $(VENV)/.dev zookeeper ## run commands and the UI under networ
 tour: test-tools $(VENV)/.dev zookeeper ## every lesson by its keys in tmux, and zktui serve in Chromium
 	@$(PY) -m pytest $(ARGS) tests/tour
 
-unit: demo-tools $(VENV)/.dev zookeeper ## the unit tests of `make test`
-	@$(PYTEST) -m "$(FAST)" $(ARGS) tests/unit
+unit: $(VENV)/.dev ## two minutes of unit tests, which need no Java
+	@$(PYTEST) -m "$(UNIT)" $(ARGS) tests/unit
 
 pythons: need-python ## the portable unit tests on every other installed Python from 3.11 on (NEWEST=1: on one)
 	@failed=; tested=; for version in 3.14 3.13 3.12 3.11; do \
@@ -68,7 +69,7 @@ pythons: need-python ## the portable unit tests on every other installed Python 
 			"$$python" -c 'import ensurepip' 2>/dev/null || continue; \
 			test "$$version" != "$$($(PYTHON) -c 'import sys; print("%d.%d" % sys.version_info[:2])')" || continue 2; \
 			echo "Python $$version:"; tested=1; folder=$$(mktemp -d); \
-			$(MAKE) --no-print-directory VENV="$$folder/venv" PYTHON="$$python" FAST="portable and not slow" unit || failed="$$failed $$version"; \
+			$(MAKE) --no-print-directory VENV="$$folder/venv" PYTHON="$$python" UNIT="portable and not slow" demo-tools zookeeper unit || failed="$$failed $$version"; \
 			rm -rf "$$folder"; continue 2; \
 		done; echo "Python $$version: not installed here"; \
 	done; \

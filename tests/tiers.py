@@ -27,6 +27,26 @@ DIRECTORY_MARKERS = {
     "packages": ("cluster", "packages"),
     **{f"unit/{package}": ("portable",) for package in PORTABLE_PACKAGES},
 }
+HEAVY_PATHS = (
+    # Whole runs on a simulated cluster
+    "unit/cli/handlers/test_rollout_suggestions.py",
+    "unit/cli/handlers/test_run_follower.py",
+    "unit/maintenance/engine",
+    "unit/maintenance/planner/test_gate_forecast.py",
+    "unit/maintenance/resume",
+    "unit/maintenance/schedules",
+    "unit/maintenance/test_many_nodes.py",
+    "unit/operations/rollout",
+    # Long waits for processes or sockets
+    "unit/clients/kube/streaming/test_shared_forward.py",
+    "unit/demo/kubelet/test_kubelet.py",
+    "unit/demo/kubelet/test_sandbox.py",
+    "unit/harness/test_mutants.py",
+    # `zktui demo` looks for Java even if it starts no member
+    "unit/demo/test_cluster.py",
+    "unit/demo/test_node_command.py",
+)
+"""The files and directories that `make unit` leaves to `make test`, apart from the tables of rules in them."""
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -45,6 +65,8 @@ def _names_part_of_suite(config: pytest.Config) -> bool:
 def pytest_itemcollected(item: pytest.Item) -> None:
     for marker in _list_directory_markers(item.path):
         item.add_marker(marker)
+    if _is_heavy(item.path):
+        item.add_marker("heavy")
     if "distribution" in getattr(item, "fixturenames", ()):  # the fixture that finds ZooKeeper
         item.add_marker("cluster")
     if item.get_closest_marker("timeout") is None:
@@ -54,6 +76,13 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 @cache
 def _list_directory_markers(path: Path) -> list[str]:
     return [m for name, markers in DIRECTORY_MARKERS.items() if path.is_relative_to(TESTS / name) for m in markers]
+
+
+@cache
+def _is_heavy(path: Path) -> bool:
+    if path.name.endswith("_rules.py"):
+        return False
+    return any(path.is_relative_to(TESTS / name) for name in HEAVY_PATHS)
 
 
 def _choose_timeout(item: pytest.Item) -> float:

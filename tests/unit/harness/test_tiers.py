@@ -43,3 +43,7 @@ def test_default_applies_without_marker_or_path(command_line: str, markers: str)
 
 def test_default_is_selection_of_make_test() -> None:
     assert f"FAST := {tiers.DEFAULT_MARKERS}" in (ROOT / "Makefile").read_text().splitlines()
+
+
+def test_heavy_paths_exist() -> None:
+    assert [name for name in tiers.HEAVY_PATHS if not (tiers.TESTS / name).exists()] == []
