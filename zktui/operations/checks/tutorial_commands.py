@@ -84,7 +84,8 @@ def _adapt_for_other_owners(command: str, inventory: Inventory) -> str:
 
     adapted = _STATEFULSET_PATTERN.sub(ensemble.owner_names[0], adapted)
     services = [name for pod in inventory.pods for name in list_peer_services(inventory, pod)]
-    adapted = adapted.replace(f"service-name={TUTORIAL_SERVICE}", f"service-name={services[0]}" if services else "")
+    service_flag = " -l kubernetes.io/service-name="
+    adapted = adapted.replace(service_flag + TUTORIAL_SERVICE, service_flag + services[0] if services else "")
     selector = find_common_selector(inventory)
     adapted = adapted.replace(f" -l {TUTORIAL_SELECTOR}", f" -l '{selector}'" if selector is not None else "")
     adapted = re.sub(r"\bget (pdb|svc) .*$", r"get \1", adapted)

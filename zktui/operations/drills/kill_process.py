@@ -169,6 +169,7 @@ class ProcessDrill:
             observations=clients.lease_observations,
         )
         self._on_event = on_event
+        self._committed = False
 
     async def run(self) -> ProcessOutcome:
         """Run the drill. Raises `RunStartError` only if nothing was changed."""
@@ -189,7 +190,13 @@ class ProcessDrill:
         event = JournalEvent(
             seq=0, timestamp=self._clients.clock.timestamp(), kind=kind, text=text, pod=self._member, data=dict(data)
         )
-        self._on_event(self._journal.append(event))
+        try:
+            event = self._journal.append(event)
+        except JournalError as error:
+            # Once the server is killed, watching it matters more than the record.
+            if not self._committed:
+                raise RunStartError(str(error), "Nothing was changed.") from error
+        self._on_event(event)
 
     async def _kill_and_monitor(self) -> ProcessOutcome:
         pod = self._review.pod
@@ -208,6 +215,7 @@ class ProcessDrill:
         self._emit(
             JournalKind.KILL, f"Sending SIGTERM to process {process.pid} ({process.program}) in {pod.name}", uid=pod.uid
         )
+        self._committed = True
         watcher.start()
         await self._kill(pod, review.ensemble.get_owner_group(pod).container, process)
         async with self._monitor.reporting_causes(lambda cause: self._emit(JournalKind.NOTE, cause)):

@@ -6,6 +6,7 @@ import json
 import math
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 from msgspec.structs import replace
@@ -19,6 +20,7 @@ from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyErr
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
+from zktui.maintenance.state.journal import FileJournal, JournalError
 from zktui.operations.drills.model import ProcessReview
 from zktui.operations.drills.restart_watch import POLL_INTERVAL
 
@@ -288,3 +290,12 @@ async def test_unknown_member_blocks_drill(tmp_path: Path) -> None:
 def test_drill_can_start_unless_a_gate_is_blocked(status):
     review = ProcessReview(None, "zk-0", None, False, (Gate(GateName.QUORUM, status, "", 0.0),), None)
     assert review.can_start is (status is not GateStatus.BLOCKED)
+
+
+async def test_full_disk_after_the_kill_does_not_end_the_watch(tmp_path, monkeypatch):
+    harness = DrillHarness(tmp_path)
+    fail = mock.Mock(side_effect=JournalError("No space left on device"))
+    harness.executor.on_kill = lambda: monkeypatch.setattr(FileJournal, "append", fail)
+    outcome = await run_process_drill(harness, harness.follower)
+    assert fail.called
+    assert "143" in outcome.exit_reason

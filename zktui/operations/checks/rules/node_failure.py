@@ -344,9 +344,8 @@ def _to_label_selector(selector: Selector) -> Mapping[str, object]:
     expressions = [
         {"key": requirement.key, "operator": requirement.operator, "values": list(requirement.values)}
         for requirement in selector.requirements
-        if len(requirement.values) > 1
     ]
-    if expressions:
+    if any(len(requirement.values) > 1 for requirement in selector.requirements):
         return {"matchExpressions": expressions}
     equalities = (requirement for requirement in selector.requirements if requirement.operator == "In")
     return {"matchLabels": {requirement.key: requirement.values[0] for requirement in equalities}}
