@@ -26,10 +26,11 @@ def parse_time(text: str, now: float, zone: tzinfo | None = None) -> float:
         return max(0.0, now - seconds_ago)
 
     try:
-        local_now = datetime.fromtimestamp(now, zone).astimezone(zone)
+        # Without a zone, the times stay naive, so that each gets the local offset of its own date.
+        local_now = datetime.fromtimestamp(now, zone)
         if (match := _TIME_OF_DAY_PATTERN.fullmatch(stripped)) is not None:
             return _resolve_time_of_day(match, local_now).timestamp()
-        return _parse_datetime(stripped, default_zone=local_now.tzinfo).timestamp()
+        return _parse_datetime(stripped, default_zone=zone).timestamp()
     except (ValueError, OverflowError, OSError):
         raise ValueError(f"Invalid time {text!r}. Use a value such as {TIME_EXAMPLES}") from None
 

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import random
 import re
+import time
 from datetime import UTC, datetime, timedelta, timezone
+from unittest import mock
 
 import pytest
 
@@ -53,3 +56,12 @@ def test_formatter_shows_kubelet_stamps_in_its_zone() -> None:
     assert formatter.format("") == formatter.format("nonsense") == ""
     zoned = StampFormatter(zone=timezone(timedelta(hours=5, minutes=30)))
     assert zoned.format("2026-09-21T20:13:20.5Z") == "2026-09-22T01:43:20.500+05:30"
+
+
+def test_local_time_has_the_offset_of_its_own_date():
+    try:
+        with mock.patch.dict(os.environ, TZ="CET-1CEST,M3.5.0,M10.5.0/3"):
+            time.tzset()
+            assert parse_time("2026-01-15T12:00", NOW) == datetime(2026, 1, 15, 11, tzinfo=UTC).timestamp()
+    finally:
+        time.tzset()

@@ -118,7 +118,8 @@ class NodeLifecycleController(Controller):
                     pod, "Normal", "TaintManagerEviction", message, component="taint-eviction-controller"
                 )
                 self.store.delete("pods", get_namespace(pod), get_name(pod))
-            if out_of_service and not is_ready(node) and remaining <= 0:
+            still_exists = self.store.find("pods", get_namespace(pod), get_name(pod)) is not None
+            if still_exists and out_of_service and not is_ready(node) and remaining <= 0:
                 self.store.delete("pods", get_namespace(pod), get_name(pod), grace_seconds=0)
             requeue_after = min(requeue_after, max(remaining, 0.1))
         return requeue_after

@@ -76,14 +76,29 @@ async def run_pipeline(container: RunningContainer, commands: Sequence[Sequence[
 async def _run_nc(container: RunningContainer, host: str, port: int, text: str, timeout: int | None) -> CommandResult:
     if host in LOCAL_HOSTS and refuses_localhost(container.pod, port):
         return CommandResult(exit_code=1)
+    address = container.ip if host in LOCAL_HOSTS else _resolve_host(container, host)
+    if address is None:
+        return CommandResult(exit_code=1)
+
     try:
         async with asyncio.timeout(timeout):
-            address = container.ip if host in LOCAL_HOSTS else host
             return CommandResult(await four_letter.send_command(address, port, text))
     except TimeoutError:
         return CommandResult()
     except OSError:
         return CommandResult(exit_code=1)
+
+
+def _resolve_host(container: RunningContainer, host: str) -> str | None:
+    """Resolve a host with the pod's hosts file. Return None for anything outside the demo's subnet."""
+    subnet = container.ip.rsplit(".", 2)[0]
+    if re.fullmatch(rf"{re.escape(subnet)}\.\d+\.\d+", host):
+        return host
+    for line in container.hosts_file.read_text().splitlines():
+        address, *names = line.split()
+        if host in names:
+            return address if address.startswith(f"{subnet}.") else None
+    return None
 
 
 async def run_socket_test(container: RunningContainer, args: list[str]) -> CommandResult:
@@ -96,12 +111,9 @@ async def run_socket_test(container: RunningContainer, args: list[str]) -> Comma
         case _:
             return CommandResult(stderr="timeout: the demo cluster supports only bash's /dev/tcp\n", exit_code=125)
 
-    records = (line.split() for line in container.hosts_file.read_text().splitlines())
-    subnet = container.ip.rsplit(".", 2)[0]
-    is_literal = re.fullmatch(rf"{re.escape(subnet)}\.\d+\.\d+", host) is not None
-    address = host if is_literal else next((record[0] for record in records if host in record[1:]), "")
+    address = _resolve_host(container, host)
     path = f"{protocol}: line 1: /dev/{protocol}/{host}/{port}"
-    if not address.startswith(f"{subnet}."):
+    if address is None:
         return CommandResult(
             stderr=f"{protocol}: {host}: Name or service not known\n{path}: Invalid argument\n", exit_code=1
         )
@@ -127,8 +139,13 @@ def _run_grep(text: str, args: Sequence[str]) -> CommandResult:
 
     pattern = patterns[0] if "E" in options else re.escape(patterns[0]).replace(r"\^", "^").replace(r"\$", "$")
     flags = re.IGNORECASE if "i" in options else re.NOFLAG
+    try:
+        regex = re.compile(pattern, flags)
+    except re.error as error:
+        return CommandResult(stderr=f"grep: {error}\n", exit_code=2)
+
     is_inverted = "v" in options
-    matches = [line for line in text.splitlines() if bool(re.search(pattern, line, flags)) != is_inverted]
+    matches = [line for line in text.splitlines() if bool(regex.search(line)) != is_inverted]
     if not matches:
         return CommandResult(exit_code=1)
     return CommandResult("" if "q" in options else "\n".join(matches) + "\n")

@@ -83,7 +83,7 @@ def _parse_saved_values(text: str) -> dict[str, str | None]:
     """Parse the saved annotation values, ignoring any key that is not in `AUTOSCALER_ANNOTATIONS`."""
     try:
         parsed: object = json.loads(text)
-    except ValueError:
+    except (ValueError, RecursionError):
         return {}
     if not isinstance(parsed, dict):
         return {}

@@ -105,10 +105,12 @@ class ClientsPane(ListPane):
         return [client.address for client in clients[max(0, first) : max(0, end)]]
 
     async def _look_up_pods(self) -> None:
-        for address in self._list_visible_addresses():
-            await self._pods.look_up(address)
-            self._paint()
-        self._is_looking_up = False
+        try:
+            for address in self._list_visible_addresses():
+                await self._pods.look_up(address)
+                self._paint()
+        finally:
+            self._is_looking_up = False
 
     def _paint(self) -> None:
         clients = self._list_clients()

@@ -235,6 +235,7 @@ class ValuePane(Pane):
 
     def show_message(self, message: str, tone: Tone = Tone.DIM) -> None:
         """Show a message in place of a znode."""
+        self.show_details(self.path, ())
         self.path = ""
         self._znode = None
         self._loading_since = 0.0
@@ -248,6 +249,7 @@ class ValuePane(Pane):
         `serving` is whether any member is known to be serving.
         """
         if path != self.path or not self._loading_since:
+            self.show_details(self.path, ())
             self.path = path
             self._znode = None
             self._deleted = False

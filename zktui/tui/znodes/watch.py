@@ -153,9 +153,9 @@ class BranchWatcher:
             self._event_count = 0
         self._event_count += 1
         if self._event_count > MAX_EVENTS_PER_SECOND:  # a single watch cannot be removed
-            busy_branch = _get_top_branch(path)
+            unwatchable = self._unwatchable | {_get_top_branch(path)}
             self._disconnect()
-            self._unwatchable.add(busy_branch)
+            self._unwatchable = unwatchable
             self._retry_at = now + RETRY_DELAY
             return
 

@@ -72,7 +72,8 @@ class SharedTunnels:
 
     def is_in_use(self, pod: PodKey, port: int) -> bool:
         """Return whether a tunnel is open, and no query has been answered beside it since it was opened or used."""
-        return self.is_open(pod, port) and not self._states[pod, port].replies
+        state = self._states.get((pod, port))
+        return state is not None and state.time_left > 0 and not state.replies
 
     def needs_spares(self, pod: PodKey, port: int) -> bool:
         """Return whether connections that are dialed in advance would be used."""

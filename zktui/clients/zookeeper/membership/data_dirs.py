@@ -31,6 +31,10 @@ class _AdminConfiguration(msgspec.Struct):
     data_log_dir: str
 
 
+_CONFIGURATION_DECODER = msgspec.json.Decoder(_AdminConfiguration)
+"""A decoder that is built on import, because msgspec can crash if two threads build the same one."""
+
+
 class _CachedDirs(msgspec.Struct, frozen=True):
     start: ServerStart
     dirs: DataDirs
@@ -90,7 +94,7 @@ class DataDirReader:
 
         try:
             reply, _ = adminserver.query(self._dialer, self._clock, pod.key, endpoint, "configuration", REQUEST_TIMEOUT)
-            configuration = msgspec.json.decode(reply, type=_AdminConfiguration)
+            configuration = _CONFIGURATION_DECODER.decode(reply)
         except (adminserver.AdminServerError, msgspec.DecodeError, UnicodeDecodeError):
             return DataDirs()
         return parse_data_dirs(f"dataDir={configuration.data_dir}\ndataLogDir={configuration.data_log_dir}")
