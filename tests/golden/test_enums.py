@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from tests.golden.compare import assert_golden
-from zktui.core.deltas import SourceKind
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.interfaces.znodes import WatchEventType, ZnodeErrorReason
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -19,7 +19,7 @@ from zktui.maintenance.model.run import CommandKind, JournalKind, NodeStep, PodS
 from zktui.maintenance.state.lease import OperationKind
 from zktui.operations.checks.model import CheckResult
 from zktui.operations.rollout.apply import ApplyStatus
-from zktui.operations.rollout.rolling_update import RolloutStatus
+from zktui.operations.rollout.result import RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.merge import MergeVerdict

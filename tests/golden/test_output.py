@@ -11,12 +11,11 @@ from tests.golden.compare import assert_golden, describe_documents, parse_docume
 from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command, read_unfinished_drill
 from tests.ui.checks.sample_reports import MIXED_REPORT
 from tests.ui.fakes import FakeWorld
-from tests.unit.cli.handlers.test_incident import make_log_line
-from tests.unit.cli.handlers.test_status_explain import make_session
-from tests.unit.cli.handlers.test_where import LEASE_DENIED, PROD_RUN, RUN, STAGING_CONTEXT
-from tests.unit.maintenance.engine.test_recorder import FakeProbe
+from tests.unit.cli.handlers.samples import LEASE_DENIED, PROD_RUN, RUN, STAGING_CONTEXT, make_log_line
+from tests.unit.cli.handlers.status_helpers import make_session
+from tests.unit.maintenance.engine.recording import FakeProbe
+from tests.unit.operations.rollout.helpers import FakeApplyClient
 from tests.unit.operations.rollout.simulator import RolloutSimulator
-from tests.unit.operations.rollout.test_service import FakeApplyClient
 from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.cli.commands.deploy import build_request as build_deploy_request
 from zktui.cli.commands.rollout import build_request as build_rollout_request
@@ -35,12 +34,12 @@ from zktui.cli.handlers.znode.context import ZnodeRequest, run_in_thread
 from zktui.config.settings import Settings
 from zktui.core.interfaces.znodes import AclEntry, CreateMode, WatchEventType
 from zktui.core.kube.objects import Node
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.incident.from_logs import SIGNATURES
 from zktui.maintenance.state.out_of_service import OutOfServiceNode
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, FieldConflict, to_json
-from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
+from zktui.operations.rollout.result import RolloutResult, RolloutStatus
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
 from zktui.util.errors import ZktuiError
 

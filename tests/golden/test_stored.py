@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from tests.golden.compare import parse_documents
 from tests.golden.samples import STORED, STORED_CLUSTER, V0_1, V0_2, V0_3, V0_4, read_object, read_unfinished_drill
 from tests.ui.fakes import FakeWorld
-from tests.unit.maintenance.resume.test_from_journals import STORED_JOURNALS_DIR as V1_JOURNALS
-from tests.unit.znodes.transfer.test_export_file import RELEASED_DIR
+from tests.unit.stored_files import RELEASED_DIR
+from tests.unit.stored_files import STORED_JOURNALS_DIR as V1_JOURNALS
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.resources import LEASES, NODES
 from zktui.clients.kube.codec.decode import encode_lease
@@ -79,9 +79,9 @@ def assert_record_is_read(stored):
 
     def encode_pod(pod):
         return {
-            "ns": pod.pod.namespace,
-            "pod": pod.pod.name,
-            "uid": pod.pod.uid,
+            "ns": pod.key.namespace,
+            "pod": pod.key.name,
+            "uid": pod.key.uid,
             "step": pod.step,
             "ensemble": record.ensembles.index(pod.ensemble) if pod.member else None,
             "successor": pod.successor and pod.successor.uid,
@@ -354,7 +354,7 @@ def test_configuration(release):
 )
 async def test_bookmarks_theme_and_lesson(release, bookmark, lesson, tmp_path):
     folder = shutil.copytree(release / STATE, tmp_path / "zktui")
-    bookmarks = NavigationHistory(folder, f"{STORED_CLUSTER.context} {STORED_CLUSTER.server}")
+    bookmarks = NavigationHistory(folder, f"{STORED_CLUSTER.name} {STORED_CLUSTER.server}")
     bookmarks.set_ensemble("default/zk")
     assert bookmarks.suggestions == (bookmark,)
     session = dataclasses.replace(FakeWorld().make_session(folder), config=read_config(release / CONFIG))

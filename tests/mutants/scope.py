@@ -72,10 +72,12 @@ GROUPS: dict[str, dict[str, str]] = {
         "maintenance/state/lease_lock.py": WHOLE_MODULE,
     },
     "rollout": {
+        "operations/rollout/member_gates.py": WHOLE_MODULE,
         "operations/rollout/member_order.py": WHOLE_MODULE,
         "operations/rollout/partition.py": WHOLE_MODULE,
         "operations/rollout/preconditions.py": WHOLE_MODULE,
         "operations/rollout/rolling_update.py": WHOLE_MODULE,
+        "operations/rollout/target.py": WHOLE_MODULE,
     },
     "znode-guards": {
         "znodes/edit/execute.py": WHOLE_MODULE,
@@ -113,8 +115,8 @@ GROUPS: dict[str, dict[str, str]] = {
         "core/discovery/data_volumes.py": r"find_volatile_dirs|DataVolume\.is_deleted_with_pod",
         "core/kube/managers.py": WHOLE_MODULE,
         "core/kube/required_objects.py": WHOLE_MODULE,
-        "core/member_storage.py": WHOLE_MODULE,
-        "core/peer_connections.py": WHOLE_MODULE,
+        "core/inspection/member_storage.py": WHOLE_MODULE,
+        "core/inspection/peer_connections.py": WHOLE_MODULE,
         "maintenance/engine/baseline.py": WHOLE_MODULE,
         "maintenance/model/node_checks.py": WHOLE_MODULE,
         "maintenance/planner/own_machine.py": WHOLE_MODULE,

@@ -11,8 +11,8 @@ from tests.ui.helpers import join_rows
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.run_scenes import build_view, make_world, read_details, rename
 from tests.ui.maintenance.run_states import STATES
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ProbeSession, ProbeSummary
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.plan import GateName, GateStatus
@@ -115,7 +115,7 @@ async def test_cause_of_a_missing_member_is_in_the_headline_and_nowhere_else() -
 async def test_many_other_pods_are_counted() -> None:
     pod = run_states.make_drained_pods()[0]
     steps = [PodStep.DELETED] * 10 + [PodStep.TERMINATING] * 30
-    pods = tuple(replace(pod, pod=pod.pod._replace(name=f"web-{n}"), step=step) for n, step in enumerate(steps))
+    pods = tuple(replace(pod, key=pod.key._replace(name=f"web-{n}"), step=step) for n, step in enumerate(steps))
     text = read_details(run_states.make_run_at_node_3(NodeStep.DRAIN, pods))
     assert "10 of 40" in text
     assert text.count("shop/web-") == 3

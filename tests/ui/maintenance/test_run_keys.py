@@ -13,12 +13,12 @@ from tests.real_names import GKE
 from tests.ui.fakes import make_node
 from tests.ui.helpers import list_notifications, read_screen
 from tests.ui.maintenance import run_states, work_states
+from tests.ui.maintenance.fake_service import FakeMaintenanceService
 from tests.ui.maintenance.run_scenes import add_nodes, get_pod, make_engine, make_world, open_run_screen, rename
 from tests.ui.maintenance.run_states import STATES
-from tests.ui.maintenance.test_wizard import FakeMaintenanceService
-from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Rejection, Success
-from zktui.core.log_buffer import LogLine
+from zktui.core.interfaces.deltas import SourceKind
+from zktui.core.logs.log_buffer import LogLine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeStep, RunStatus
 from zktui.tui.maintenance import key_guard
@@ -264,6 +264,6 @@ def test_events_and_log_lines_are_in_time_order_and_start_with_the_run():
 
     events = make_feed((400.0, "old probe"), (1000.0, "first"), (1004.0, "third"))
     log = make_feed((999.0, "old line"), (1002.5, "second"), (1004.5, "fourth"))
-    activity = pod_activity.PodActivity(STATES["scheduled"]().node.pods[-1].pod, events, log)
+    activity = pod_activity.PodActivity(STATES["scheduled"]().node.pods[-1].key, events, log)
     rows = pod_activity.build_rows(activity, 1000.4, 80, 10, ShortNames())
     assert [row.head.plain.split()[-1] for row in rows] == ["first", "second", "third", "fourth"]

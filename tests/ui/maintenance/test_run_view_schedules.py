@@ -13,11 +13,11 @@ from msgspec.structs import replace
 
 from tests.ui.helpers import join_rows
 from tests.unit.maintenance.engine.work_helpers import advance_time
+from tests.unit.maintenance.schedules.mixes import MIXES
+from tests.unit.maintenance.schedules.node_work import WorkSchedule
 from tests.unit.maintenance.schedules.runner import Schedule
-from tests.unit.maintenance.schedules.test_node_work import WorkSchedule
-from tests.unit.maintenance.schedules.test_schedules import MIXES
 from zktui.core.cache.store import Store
-from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind
+from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.model.run import RUN_ANNOTATION, NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.waits import Awaited, WaitKey
@@ -58,7 +58,7 @@ def check_members(view, world, seen):
     for ensemble in view.ensembles:
         w, quorum, chips = worlds[ensemble.key], ensemble.quorum, ensemble.chips
         serving = {pod.name: pod.uid for pod in w.list_members() if w.get_report(pod).mode.is_serving}
-        up, evicted = {chip.name for chip in chips if chip.is_up}, {m.pod.pod.uid for m in view.moves}
+        up, evicted = {chip.name for chip in chips if chip.is_up}, {m.pod.key.uid for m in view.moves}
         assert {name for name, uid in serving.items() if uid not in evicted} <= up <= set(serving)
         assert len({chip.name for chip in chips}) == len(chips)
         assert sum(chip.is_up and chip.is_voter for chip in chips) == quorum.serving
@@ -71,7 +71,7 @@ def check_members(view, world, seen):
             seen["no quorum"] += 1
             assert view.headline.label == "NO QUORUM"
         for move in (move for move in view.moves if move.pod.ensemble == ensemble.key):
-            is_replacement_up = serving.get(move.name) not in (None, move.pod.pod.uid)
+            is_replacement_up = serving.get(move.name) not in (None, move.pod.key.uid)
             if move.status is not MoveStatus.REJOINED:
                 assert (move.status is MoveStatus.UP) is is_replacement_up
                 assert next(chip for chip in chips if chip.name == move.name).is_moving

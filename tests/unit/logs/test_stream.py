@@ -9,10 +9,10 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import FakeWorld
-from tests.ui.pane_app import wait_until
+from tests.waiting import wait_until
 from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import InitContainer, Pod
-from zktui.core.log_buffer import LogLine
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import Ensemble
 from zktui.logs import stream

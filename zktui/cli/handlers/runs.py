@@ -56,6 +56,7 @@ def _print_runs(runs: Sequence[PastRun], state_dir: Path, output: OutputFormat) 
     else:
         echo(_format_runs(runs))
         _warn_of_interrupted_runs(state_dir)
+
     for run in runs:
         if run.problem:
             warn(f"{sanitize(run.id)}: {sanitize(run.problem)}")
@@ -111,7 +112,7 @@ def _format_nodes(names: Sequence[str]) -> str:
 
 def _format_context(report: RunReport) -> str:
     context = parse_context(report.plan)
-    return "unknown" if context is None else context.context
+    return "unknown" if context is None else context.name
 
 
 def _encode_run(run: PastRun) -> dict[str, JsonValue]:
@@ -119,7 +120,7 @@ def _encode_run(run: PastRun) -> dict[str, JsonValue]:
     context = parse_context(report.plan) if report else None
     return {
         "run": run.id,
-        "context": context.context if context else None,
+        "context": context.name if context else None,
         "server": context.server if context else None,
         "status": run.status,
         "who": report.user if report else None,

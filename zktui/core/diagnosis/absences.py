@@ -14,9 +14,12 @@ from dataclasses import dataclass
 from msgspec import Struct
 
 from zktui.core.diagnosis.log_quotes import QuoteReader
-from zktui.core.interfaces import ApiResource, Clock, DynamicClient, KubeClient, LogSource, Rejection, Success
+from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, Rejection, Success
+from zktui.core.kube.api_resources import (
+    EVENTS,
+)
+from zktui.core.kube.events import ObservedEvent, decode_event
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, find_timestamp, get_text
 from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, ServerMode
@@ -33,7 +36,6 @@ LOOKUP_INTERVAL = 5.0
 MAX_ABSENCES = 9
 MAX_CAUSE_LENGTH = 600
 
-EVENTS = ApiResource("/api/v1", "events")
 _SETUP_FAILURE_REASONS = ("FailedMount", "FailedAttachVolume", "FailedMapVolume", "FailedCreatePodSandBox")
 _SETUP_SUCCESS_REASONS = ("Pulling", "Pulled", "Created", "Started")
 _EVENT_SOURCE = "Kubernetes"
@@ -64,11 +66,14 @@ class AbsenceCause(Struct, frozen=True):
 def find_absences(ensemble: Ensemble, members: Sequence[Member], config: EnsembleConfig | None) -> list[Absence]:
     """Return the members that are down and the pods that are missing. `members` must come from a successful list."""
     absences = [to_absence(ensemble, member) for member in members if member.is_down]
+
     for group in ensemble.parts:
-        owner, names = group.statefulset, {member.pod.name for member in members if group.owns(member.pod)}
+        owner = group.statefulset
+        names = {member.pod.name for member in members if group.owns(member.pod)}
         if group.is_statefulset:
             ordinals = range(owner.first_ordinal, owner.first_ordinal + owner.replicas)
-            absences += [Absence(group, name) for n in ordinals if (name := f"{owner.name}-{n}") not in names]
+            expected_names = [f"{owner.name}-{ordinal}" for ordinal in ordinals]
+            absences += [Absence(group, name) for name in expected_names if name not in names]
         elif len(names) < owner.replicas or find_voters_without_pod(members, config):
             absences.append(Absence(group, group.owner_names[0]))
     return absences[:MAX_ABSENCES]
@@ -94,7 +99,8 @@ class CauseFinder:
 
     async def explain_all(self, absences: Iterable[Absence]) -> list[AbsenceCause]:
         """Look up all absences concurrently, and return those that have a known cause."""
-        return [explained for explained in await asyncio.gather(*map(self.explain, absences)) if explained]
+        causes = await asyncio.gather(*map(self.explain, absences))
+        return [cause for cause in causes if cause is not None]
 
     async def explain(self, absence: Absence) -> AbsenceCause | None:
         """Return the cause of an absence, or None if none is found within `LOOKUP_TIMEOUT` seconds."""
@@ -120,6 +126,7 @@ class CauseFinder:
             if pod.reason == "Unschedulable":  # The condition has the text of the latest event, and is never stale.
                 return f"FailedScheduling: {pod.message}"
             return _quote_latest(await self._list_events(pod.namespace, pod.uid), ("FailedScheduling",))
+
         node = await self._cluster.get_node(pod.node) if self._cluster is not None else None
         if isinstance(node, Success) and node.value.ready is not True:
             return f"{pod.node} is NotReady"
@@ -132,6 +139,7 @@ class CauseFinder:
                 return quote
         if pod.phase == "Running":
             return ""
+
         if pod.reason and pod.message:
             return f"{pod.reason}: {pod.message}"
         events = await self._list_events(pod.namespace, pod.uid)
@@ -142,34 +150,32 @@ class CauseFinder:
         events = await self._list_events(group.namespace, group.statefulset.uid)
         if group.is_statefulset:
             this_pod = re.compile(rf"\bPod {re.escape(absence.name)} ", re.IGNORECASE)
-            events = [event for event in events if this_pod.search(get_text(event, "message"))]
+            events = [event for event in events if this_pod.search(event.message)]
         # A PVC is created before its pod, so its success does not end the pod's failure.
-        events = [e for e in events if not re.fullmatch(r"(?i)create claim .* success", get_text(e, "message"))]
+        events = [e for e in events if not re.fullmatch(r"(?i)create claim .* success", e.message)]
         return _quote_latest(events, ("FailedCreate",), ("SuccessfulCreate", "SuccessfulDelete"))
 
-    async def _list_events(self, namespace: str, uid: str) -> list[Document]:
+    async def _list_events(self, namespace: str, uid: str) -> list[ObservedEvent]:
         """List an object's Events by UID, which excludes those of an earlier pod with the same name."""
         if self._objects is None or namespace in self._forbidden:
             return []
         reply = await self._objects.list(EVENTS, namespace, fields=f"involvedObject.uid={uid}")
         if isinstance(reply, Rejection) and reply.is_forbidden:
             self._forbidden.add(namespace)
-        return list(reply.value) if isinstance(reply, Success) else []
+        return list(map(decode_event, reply.value)) if isinstance(reply, Success) else []
 
 
-def _quote_latest(events: Sequence[Document], failures: Sequence[str], successes: Sequence[str] = ()) -> str:
+def _quote_latest(events: Sequence[ObservedEvent], failures: Sequence[str], successes: Sequence[str] = ()) -> str:
     """Quote the latest failure that no success has followed. The cluster's own timestamps are compared."""
-    recovered_at = max((parse_event_time(e) for e in events if get_text(e, "reason") in successes), default=-1.0)
-    current = [e for e in events if get_text(e, "reason") in failures and parse_event_time(e) > recovered_at]
+    recovered_at = max((e.timestamp for e in events if e.reason in successes), default=-1.0)
+    current = [e for e in events if e.reason in failures and e.timestamp > recovered_at]
+
     # The kubelet's periodic summary is less specific than the failure that precedes it.
-    specific = [event for event in current if "timed out waiting for the condition" not in get_text(event, "message")]
-    latest = max(specific or current, key=parse_event_time, default=None)
-    return f"{get_text(latest, 'reason')}: {get_text(latest, 'message')}" if latest is not None else ""
-
-
-def parse_event_time(event: Document) -> float:
-    paths = (("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",), ("metadata", "creationTimestamp"))
-    return find_timestamp(event, *paths) or 0.0
+    specific = [event for event in current if "timed out waiting for the condition" not in event.message]
+    latest = max(specific or current, key=lambda event: event.timestamp, default=None)
+    if latest is None:
+        return ""
+    return f"{latest.reason}: {latest.message}"
 
 
 def add_notes(members: Sequence[Member], causes: Iterable[AbsenceCause]) -> tuple[Member, ...]:
@@ -207,7 +213,8 @@ class CauseMonitor:
 
         Pass all current absences each time. A cause is dropped as soon as its pod is replaced or makes progress.
         """
-        now, earlier = self._clock.now(), self._lookups
+        now = self._clock.now()
+        earlier = self._lookups
         self._lookups = {}
         for absence in absences:
             pod = absence.pod
@@ -215,11 +222,13 @@ class CauseMonitor:
                 key = (absence.owner_group.namespace, absence.name)
             else:
                 key = (pod.uid, pod.node, pod.phase, pod.get_log_container(""))
-            lookup = self._lookups[key] = earlier.pop(key, None) or _Lookup(now + FIRST_LOOKUP_DELAY)
+            lookup = earlier.pop(key, None) or _Lookup(due=now + FIRST_LOOKUP_DELAY)
+            self._lookups[key] = lookup
             if lookup.task is None and now >= lookup.due:
                 lookup.task = asyncio.create_task(self._look_up(absence, lookup))
                 self._tasks.add(lookup.task)
                 lookup.task.add_done_callback(self._tasks.discard)
+
         for lookup in earlier.values():
             if lookup.task is not None:
                 lookup.task.cancel()
@@ -237,7 +246,8 @@ class CauseMonitor:
                 lookup.result = result
         except Exception as error:  # noqa: BLE001 - a failed explanation must not end the operation that waits
             report_handled_error(error, f"the lookup of why {absence.name} is down")
-        lookup.task, lookup.due = None, self._clock.now() + LOOKUP_INTERVAL
+        lookup.task = None
+        lookup.due = self._clock.now() + LOOKUP_INTERVAL
 
 
 def _repeats_quote(new: AbsenceCause | None, old: AbsenceCause | None) -> bool:

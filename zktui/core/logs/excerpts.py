@@ -8,7 +8,6 @@ from itertools import pairwise
 
 from msgspec import Struct
 
-from zktui.core.log_buffer import LogLine
 from zktui.core.logs.events import (
     EventGrouper,
     continues_trace,
@@ -17,6 +16,7 @@ from zktui.core.logs.events import (
     starts_event,
     starts_trace,
 )
+from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LEVEL_RANKS, LogLevel, parse_log_line, strip_colors
 from zktui.core.logs.polls import drop_polls
 from zktui.util.text import parse_timestamp
@@ -66,7 +66,8 @@ class Excerpt(Struct, frozen=True):
 def list_excerpts(lines: Sequence[LogLine]) -> list[Excerpt]:
     """Return an excerpt for each event, except for polls and announcements of the exit."""
     excerpts: list[Excerpt] = []
-    for event in _iter_events(list(_drop_private_keys(drop_polls(lines)))):
+    quotable = list(_drop_private_keys(drop_polls(lines)))
+    for event in _iter_events(quotable):
         excerpt = _build_excerpt(event)
         # ZooKeeper prints a fatal message once more on standard error.
         is_echo = not excerpt.is_logged and bool(excerpts) and excerpt.texts == excerpts[-1].texts[:1]

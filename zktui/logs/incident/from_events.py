@@ -5,13 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable
 
-from zktui.core.interfaces import ApiResource
-from zktui.core.kube.unstructured import Document, find_timestamp, get_int, get_text
+from zktui.core.kube.events import ObservedEvent, decode_event
+from zktui.core.kube.unstructured import Unstructured
 from zktui.logs.incident.model import IncidentEvent
 from zktui.util.text import format_age
 
-EVENTS = ApiResource("/api/v1", "events")
-NODE_EVENTS_NAMESPACE = "default"
 _ROUTINE_REASONS = frozenset(
     {"Pulling", "Pulled", "Created", "SuccessfulCreate", "SuccessfulAttachVolume", "RegisteredNode"}
 )
@@ -30,29 +28,56 @@ _SCHEDULED_PATTERN = re.compile(r"Successfully assigned \S+ to (\S+)")
 
 
 def convert_kube_events(
-    documents: Iterable[Document], pods: Collection[str], nodes: Collection[str], since: float, until: float
+    documents: Iterable[Unstructured], pods: Collection[str], nodes: Collection[str], since: float, until: float
 ) -> list[IncidentEvent]:
     """Return the incident events for the named pods and nodes that were reported between `since` and `until`."""
-    events: list[IncidentEvent] = []
-    for document in documents:
-        kind, name = get_text(document, "involvedObject", "kind"), get_text(document, "involvedObject", "name")
-        if name not in (pods if kind == "Pod" else nodes if kind == "Node" else ()):
+    names_by_kind = {"Pod": pods, "Node": nodes}
+    converted: list[IncidentEvent] = []
+    for event in map(decode_event, documents):
+        if event.object_name not in names_by_kind.get(event.object_kind, ()):
             continue
-        reason = get_text(document, "reason")
-        last = find_timestamp(document, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",))
-        first = find_timestamp(document, ("firstTimestamp",), ("eventTime",)) or last
-        if reason in _ROUTINE_REASONS or last is None or first is None or last < since or first > until:
-            continue
-        text = _describe_event(reason, " ".join(get_text(document, "message").split()).removesuffix(":"))
-        count = get_int(document, "series", "count") or get_int(document, "count") or 1
-        warning = get_text(document, "type") == "Warning" or reason == "Killing"
-        member = name if kind == "Pod" else ""
-        sentence = text if kind == "Pod" else f"{name}: {text}"
-        if first < since:  # Only its last occurrence is known to lie in the period.
-            sentence += f" (the last of {count} in {format_age(last - first)})" if count > 1 else ""
-            first, count = last, 1
-        events.append(IncidentEvent(first, last, reason, member, sentence, warning, count=count, source="event"))
-    return events
+        incident_event = _convert_event(event, since, until)
+        if incident_event is not None:
+            converted.append(incident_event)
+    return converted
+
+
+def _convert_event(event: ObservedEvent, since: float, until: float) -> IncidentEvent | None:
+    """Convert the Event of a pod or a node. Return None if it is routine, or outside the period."""
+    reason = event.reason
+    if reason in _ROUTINE_REASONS:
+        return None
+    last = event.last_seen
+    if last is None or last < since:
+        return None
+    first = event.first_seen or last
+    if first > until:
+        return None
+
+    name = event.object_name
+    is_pod = event.object_kind == "Pod"
+    message = " ".join(event.message.split()).removesuffix(":")
+    text = _describe_event(reason, message)
+    if not is_pod:
+        text = f"{name}: {text}"
+
+    count = event.count
+    if first < since:  # Only its last occurrence is known to lie in the period.
+        if count > 1:
+            text += f" (the last of {count} in {format_age(last - first)})"
+        first = last
+        count = 1
+
+    return IncidentEvent(
+        timestamp=first,
+        until=last,
+        kind=reason,
+        member=name if is_pod else "",
+        text=text,
+        severe=event.is_warning or reason == "Killing",
+        count=count,
+        source="event",
+    )
 
 
 def _describe_event(reason: str, message: str) -> str:

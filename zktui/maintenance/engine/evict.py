@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.kube.objects import Pod, PodKey
@@ -17,9 +17,10 @@ from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
 from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import JournalKind, NodeStep, PodRun, PodStep
+from zktui.maintenance.model.run import NO_REJECTION, JournalKind, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.effects import EvictPod
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.run_state import StepContext, find_pod
 from zktui.util.structs import replace
 
@@ -58,15 +59,23 @@ def announce_first_eviction(ctx: StepContext) -> None:
         ordinary_pods.announce_evictions(ctx)
     elif waiting:
         servers = [pod for pod in waiting if not pod.member] or order_members(ctx, waiting)
-        lease_renewal.announce_intent(ctx, "evict", servers[0].pod.uid)
+        lease_renewal.announce_intent(ctx, IntentVerb.EVICT, servers[0].key.uid)
 
 
 def is_eviction_imminent(ctx: StepContext) -> bool:
     """Return whether the Lease announces the eviction of a pod with open gates, which the next snapshot decides."""
-    node, intent = ctx.run.node, ctx.state.intent
-    if node is None or intent is None or intent[0] != "evict":
+    node = ctx.run.node
+    if node is None:
         return False
-    return any(pod.pod.uid == intent[1] and all(gate.is_open for gate in pod.gates) for pod in node.pods)
+    return any(_is_announced(ctx, pod) and _are_open(pod.gates) for pod in node.pods)
+
+
+def _is_announced(ctx: StepContext, pod: PodRun) -> bool:
+    return ctx.state.intent == Intent(IntentVerb.EVICT, pod.key.uid)
+
+
+def _are_open(gates: Iterable[Gate]) -> bool:
+    return all(gate.is_open for gate in gates)
 
 
 def get_storage_max_age(ctx: StepContext, *, uncached: bool) -> float | None:
@@ -74,15 +83,17 @@ def get_storage_max_age(ctx: StepContext, *, uncached: bool) -> float | None:
 
     Disks and dependencies are read anew for each snapshot that can decide the eviction of a member.
     """
-    node, snapshot = ctx.run.node, ctx.state.snapshot
+    node = ctx.run.node
+    snapshot = ctx.state.snapshot
     if node is None:
         return None
     if node.step.is_untouched:  # Its pods may not be listed yet, and the gates decide on the cordon too.
-        pods = (pod for e in ctx.state.ensembles for pod in snapshot.get_member_pods(e)) if snapshot else ()
+        pods = ctx.list_member_pods() if snapshot else ()
         return STORAGE_MAX_AGE if any(pod.node == node.name for pod in pods) else None
     if not any(pod.member and pod.step.awaits_eviction for pod in node.pods):
         return None
-    is_member_announced = any(pod.member and ctx.state.intent == ("evict", pod.pod.uid) for pod in node.pods)
+
+    is_member_announced = any(pod.member and _is_announced(ctx, pod) for pod in node.pods)
     if is_member_announced or is_member_next(ctx):
         return 0.0 if uncached else STORAGE_MAX_AGE
     # Nothing is repeated while other pods leave. A resumed run has yet to learn which names to look up meanwhile.
@@ -96,48 +107,54 @@ def order_members(ctx: StepContext, members: list[PodRun]) -> list[PodRun]:
     """
 
     def sort_key(pod: PodRun) -> tuple[bool, bool, bool, str]:
-        report = ctx.snapshot.reports.get(pod.pod.uid)
         planned = ctx.state.find_planned_member(pod, ctx.node.name)
-        ensemble = ctx.state.get_ensemble(pod.ensemble)
-        members = ctx.snapshot.list_members(ensemble) if ensemble is not None else ()
-        server = next((m.server for m in members if m.pod.uid == pod.pod.uid), None)
-        voter = server is None or server.role is ServerRole.PARTICIPANT
         needs_uncordon = planned is not None and planned.placement.needs_uncordon
-        return (needs_uncordon, report is not None and report.mode is ServerMode.LEADER, voter, pod.pod.name)
+        report = ctx.snapshot.reports.get(pod.key.uid)
+        is_leader = report is not None and report.mode is ServerMode.LEADER
+        return needs_uncordon, is_leader, _may_be_voter(ctx, pod), pod.key.name
 
-    return sorted((p for p in members if p.step.awaits_eviction), key=sort_key)
+    return sorted((pod for pod in members if pod.step.awaits_eviction), key=sort_key)
+
+
+def _may_be_voter(ctx: StepContext, pod: PodRun) -> bool:
+    ensemble = ctx.state.get_ensemble(pod.ensemble)
+    members = ctx.snapshot.list_members(ensemble) if ensemble is not None else ()
+    server = next((member.server for member in members if member.pod.uid == pod.key.uid), None)
+    return server is None or server.role is ServerRole.PARTICIPANT
 
 
 def build_gate_input(ctx: StepContext, ensemble: Ensemble, pod: PodKey) -> GateInput:
     """Return what the gates need to know of the run, for a member that is stopped in place."""
     state = ctx.state
-    request = GateInput(
-        ensemble, pod, "", ctx.run.plan.options, state.holder, state.leases.held, evicted=state.drain.evicted
+    return GateInput(
+        ensemble=ensemble,
+        pod=pod,
+        node="",
+        options=ctx.run.plan.options,
+        holder=state.holder,
+        leases=state.leases.held,
+        evicted=state.drain.evicted,
+        stable_since={uid: period.since for uid, period in state.observed.stable_periods.items()},
     )
-    return replace(request, stable_since={uid: period.since for uid, period in state.observed.stable_periods.items()})
 
 
 def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
     """Evaluate the member's gates, and add how long each has been closed and whether it is overridden."""
     ensemble = ctx.state.get_ensemble(pod.ensemble)
     assert ensemble is not None, "every member belongs to one of the plan's ensembles"
-    run, node = ctx.run, ctx.node
-    moved: dict[tuple[str, str], MovedMember] = {}
-    for other in (p for n in run.nodes for p in n.pods if p.member and p.ensemble is not None):
-        is_same_pod = (other.pod.namespace, other.pod.name) == (pod.pod.namespace, pod.pod.name)
-        if (other.step is PodStep.TERMINATING or other.step.is_deleted) and not is_same_pod and other.ensemble:
-            successor = other.successor.uid if other.successor is not None else ""
-            key = (other.ensemble.uid, f"{other.pod.namespace}/{other.pod.name}")
-            moved[key] = MovedMember(other.pod.name, other.ensemble.uid, other.step, successor)
+
+    run = ctx.run
+    node = ctx.node
     request = replace(
-        build_gate_input(ctx, ensemble, pod.pod),
+        build_gate_input(ctx, ensemble, pod.key),
         node=node.name,
         planned=ctx.state.find_planned_member(pod, node.name),
-        moved=tuple(moved.values()),
-        last_rejection=ctx.state.drain.rejections.get(pod.pod.uid, ("", "")),
+        moved=_list_moved_members(ctx, excluding=pod.key),
+        last_rejection=ctx.state.drain.rejections.get(pod.key.uid, NO_REJECTION),
         stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.is_on_last_node,
         left_cordoned=frozenset(n.name for n in run.nodes if n.step is NodeStep.LEFT_CORDONED),
     )
+
     closed_since: Mapping[GateName, float | None] = {gate.name: gate.closed_since for gate in pod.gates}
     return tuple(
         _with_history(ctx, pod, gate, closed_since.get(gate.name))
@@ -145,10 +162,24 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
     )
 
 
+def _list_moved_members(ctx: StepContext, *, excluding: PodKey) -> tuple[MovedMember, ...]:
+    """Return the latest move of each member that has left a node of the run, or is leaving one."""
+    moved: dict[tuple[str, str], MovedMember] = {}
+    for pod in ctx.state.iter_pods():
+        if not pod.member or pod.ensemble is None:
+            continue
+        name = pod.key.qualified_name
+        has_left = pod.step is PodStep.TERMINATING or pod.step.is_deleted
+        if has_left and name != excluding.qualified_name:
+            successor = pod.successor.uid if pod.successor is not None else ""
+            moved[pod.ensemble.uid, name] = MovedMember(pod.key.name, pod.ensemble.uid, pod.step, successor)
+    return tuple(moved.values())
+
+
 def _with_history(ctx: StepContext, pod: PodRun, gate: Gate, closed_since: float | None) -> Gate:
     if gate.status is GateStatus.OK:
         return gate
-    overridden = (pod.pod.uid, gate.name) in ctx.state.drain.overrides and not gate.final
+    overridden = (pod.key.uid, gate.name) in ctx.state.drain.overrides and not gate.final
     return replace(gate, closed_since=closed_since if closed_since is not None else ctx.now, overridden=overridden)
 
 
@@ -157,34 +188,36 @@ def update_gates(ctx: StepContext, pod: PodRun) -> bool:
     gates = evaluate_member_gates(ctx, pod)
     closed = [gate for gate in gates if not gate.is_open]
     note = closed[0].evidence if closed else ""
+
     already_blocked = {gate.name for gate in pod.gates if gate.status is GateStatus.BLOCKED}
     for gate in closed:
         if gate.status is GateStatus.BLOCKED and gate.name not in already_blocked:
-            text = f'Eviction of {ctx.name_pod(pod.pod)} blocked by check "{gate.name.label}". {gate.evidence}'
-            ctx.record(JournalKind.GATE, text, pod.pod, {"gate": gate.name.value})
+            text = f'Eviction of {ctx.name_pod(pod.key)} blocked by check "{gate.name.label}". {gate.evidence}'
+            ctx.record(JournalKind.GATE, text, pod.key, {"gate": gate.name.value})
+
     ctx.update_pod(
-        pod.pod.uid, step=PodStep.GATE, gates=gates, note=note, outage_accepted=_is_outage_accepted(ctx, pod)
+        pod.key.uid, step=PodStep.GATE, gates=gates, note=note, outage_accepted=_is_outage_accepted(ctx, pod)
     )
     if closed:
-        ctx.set_message(f"Waiting to evict {ctx.name_pod(pod.pod)}. {closed[0].evidence}")
-        fail_on_pod_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.pod)}", closed[0].evidence)
+        ctx.set_message(f"Waiting to evict {ctx.name_pod(pod.key)}. {closed[0].evidence}")
+        fail_on_pod_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.key)}", closed[0].evidence)
     return not closed
 
 
 def _is_outage_accepted(ctx: StepContext, pod: PodRun) -> bool:
     """Return whether the member passes the quorum gate only by an override or by --accept-outage."""
     ensemble = ctx.state.get_ensemble(pod.ensemble)
-    if (pod.pod.uid, GateName.QUORUM) in ctx.state.drain.overrides:
+    if (pod.key.uid, GateName.QUORUM) in ctx.state.drain.overrides:
         return True
     accepts = ctx.run.plan.options.accept_outage
-    return accepts and ensemble is not None and is_unavoidable_outage(ctx.snapshot, ensemble, pod.pod.uid)
+    return accepts and ensemble is not None and is_unavoidable_outage(ctx.snapshot, ensemble, pod.key.uid)
 
 
 def can_start_drain(ctx: StepContext) -> bool:
     """Return whether the node can be cordoned: one of its members can be evicted, or it has no members."""
     if not unknown_servers.can_start_drain(ctx):
         return False
-    members = order_members(ctx, [p for p in ctx.node.pods if p.member])
+    members = order_members(ctx, [pod for pod in ctx.node.pods if pod.member])
     return not members or _choose_member(ctx, members) is not None
 
 
@@ -193,14 +226,14 @@ def _choose_member(ctx: StepContext, ordered: list[PodRun]) -> PodRun | None:
 
     If there is none, show the gates of the first member, which is the one to wait for.
     """
-    evictable = [
-        pod for pod in ordered if all(gate.is_open for gate in evaluate_member_gates(ctx, pod)) and can_retry(ctx, pod)
-    ]
-    shown = (evictable or ordered)[0]
+    evictable = [pod for pod in ordered if _are_open(evaluate_member_gates(ctx, pod)) and can_retry(ctx, pod)]
+    shown = evictable[0] if evictable else ordered[0]
     for other in ordered:
-        if other.pod != shown.pod and other.step is PodStep.GATE:
-            ctx.update_pod(other.pod.uid, step=PodStep.PENDING, gates=(), note="")
-    return shown if update_gates(ctx, shown) and evictable else None
+        if other.key != shown.key and other.step is PodStep.GATE:
+            ctx.update_pod(other.key.uid, step=PodStep.PENDING, gates=(), note="")
+
+    is_open = update_gates(ctx, shown)
+    return shown if is_open and evictable else None
 
 
 def _advance_members(ctx: StepContext) -> None:
@@ -219,8 +252,8 @@ def _put_back_members(ctx: StepContext, members: list[PodRun]) -> None:
     """Withdraw the gates and the announcement of a member that has to wait for other pods after all."""
     for pod in members:
         if pod.step is PodStep.GATE:
-            ctx.update_pod(pod.pod.uid, step=PodStep.PENDING, gates=(), note="")
-        if ctx.state.intent == ("evict", pod.pod.uid):
+            ctx.update_pod(pod.key.uid, step=PodStep.PENDING, gates=(), note="")
+        if _is_announced(ctx, pod):
             ctx.update(intent=None)
 
 
@@ -230,11 +263,14 @@ def _evict_next_member(ctx: StepContext, members: list[PodRun]) -> None:
     if chosen is not None:
         if members_first.admit_member(ctx, chosen):
             _evict_once_announced(ctx, chosen)
-    elif all(gate.is_open for pod in ctx.node.pods if pod.pod == ordered[0].pod for gate in pod.gates):
-        ctx.set_message(
-            f"Retrying the eviction of {ctx.name_pod(ordered[0].pod)} shortly. Last reply: {ordered[0].last_reply}"
-        )
-        fail_on_pod_timeout(ctx, ordered[0], f"to evict {ctx.name_pod(ordered[0].pod)}")
+        return
+
+    first = ordered[0]
+    # `first` still has the gates from before this snapshot.
+    if all(_are_open(pod.gates) for pod in ctx.node.pods if pod.key == first.key):
+        name = ctx.name_pod(first.key)
+        ctx.set_message(f"Retrying the eviction of {name} shortly. Last reply: {first.last_reply}")
+        fail_on_pod_timeout(ctx, first, f"to evict {name}")
 
 
 def _evict_next_unknown_server(ctx: StepContext) -> None:
@@ -248,9 +284,9 @@ def _evict_next_unknown_server(ctx: StepContext) -> None:
     if servers:
         first = _list_waiting_unknown_servers(ctx)[0]
         reason = first.note or first.last_reply or "not read yet"
-        ctx.set_message(f"Waiting for {ctx.name_pod(first.pod)} to be evicted: {reason}")
+        ctx.set_message(f"Waiting for {ctx.name_pod(first.key)} to be evicted: {reason}")
     for pod in servers:
-        fail_on_pod_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.pod)}")
+        fail_on_pod_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.key)}")
 
 
 def _list_waiting_unknown_servers(ctx: StepContext) -> list[PodRun]:
@@ -259,7 +295,7 @@ def _list_waiting_unknown_servers(ctx: StepContext) -> list[PodRun]:
 
 def _update_unknown_server_gate(ctx: StepContext, pod: PodRun) -> bool:
     """Store the gate that holds the server back, if any. Return whether it can be evicted."""
-    observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
+    observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
     if observed is None:
         return False
 
@@ -267,11 +303,11 @@ def _update_unknown_server_gate(ctx: StepContext, pod: PodRun) -> bool:
     # An override applies only to the server's own gate.
     gate = replace(gate, final=True) if gate is not None else unknown_servers.check_gate(ctx, pod)
     if gate is not None and not gate.is_open:
-        ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
+        ctx.update_pod(pod.key.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
         return False
 
     if pod.gates:
-        ctx.update_pod(pod.pod.uid, gates=(), note="")
+        ctx.update_pod(pod.key.uid, gates=(), note="")
     return True
 
 
@@ -303,20 +339,20 @@ def _check_node_and_budget(ctx: StepContext, pod: Pod) -> Gate | None:
 
 def _evict_once_announced(ctx: StepContext, pod: PodRun) -> None:
     """Announce the server's eviction in the Lease, or send it if the snapshot was read after that."""
-    if not lease_renewal.announce_intent(ctx, "evict", pod.pod.uid) or not _is_snapshot_uncached(ctx):
+    if not lease_renewal.announce_intent(ctx, IntentVerb.EVICT, pod.key.uid) or not _is_snapshot_uncached(ctx):
         return
     if pod.member:
         members_first.record_reason(ctx, pod)
 
     eviction = sent_evictions.begin_eviction(ctx, pod)
-    ctx.set_message(f"Evicting {ctx.name_pod(pod.pod)}")
-    text = ctx.run.message + describe_budget(ctx.snapshot, find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name))
-    ctx.send(eviction, JournalKind.EVICT, text, pod.pod)
+    ctx.set_message(f"Evicting {ctx.name_pod(pod.key)}")
+    text = ctx.run.message + describe_budget(ctx.snapshot, find_pod(ctx.snapshot, pod.key.uid, ctx.node.name))
+    ctx.send(eviction, JournalKind.EVICT, text, pod.key)
 
 
 def on_reply(ctx: StepContext, change: EvictPod, reply: Reply[EvictionReceipt]) -> None:
     """Apply the reply to a server's eviction. Nothing is sent until the next snapshot has been read."""
-    pod = next((p for p in ctx.node.pods if p.pod == change.pod), None)
+    pod = next((p for p in ctx.node.pods if p.key == change.pod), None)
     if pod is None:
         return
     result = classify_reply(reply, pod.attempts)

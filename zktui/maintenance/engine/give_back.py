@@ -19,6 +19,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import Observation, Pods
 from zktui.maintenance.snapshot.paths import list_known_names
 from zktui.maintenance.snapshot.scope import UNSCHEDULED, SnapshotScope
 from zktui.maintenance.state.effects import CordonNode
+from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations
 from zktui.maintenance.state.run_state import StepContext, find_node
 from zktui.maintenance.state.waits import Awaited, WaitKey
@@ -32,6 +33,7 @@ GIVEN_BACK_CODE = "node-given-back"
 
 
 def is_allowed(ctx: StepContext) -> bool:
+    """Return whether the current node may be given back: the run has cordoned it, and nobody can be working on it."""
     node = ctx.run.node
     if node is None or node.step not in (NodeStep.DRAIN, NodeStep.DRAINED) or not node.cordoned_by_us:
         return False
@@ -60,16 +62,18 @@ def widen_scope(ctx: StepContext, scope: SnapshotScope) -> SnapshotScope:
     """Add what shows whether an evicted pod is missed. Once the node is to be given back, leave out what is slow."""
     if ctx.state.drain.give_back_reason:
         return replace(scope, configs=False, storage_max_age=None)
-    deleted = [p.deleted_at for p in ctx.node.pods if not p.member and p.deleted_at is not None]
-    if not deleted or ctx.node.step not in (NodeStep.DRAIN, NodeStep.DRAINED):
+    deletion_times = [p.deleted_at for p in ctx.node.pods if not p.member and p.deleted_at is not None]
+    if not deletion_times or ctx.node.step not in (NodeStep.DRAIN, NodeStep.DRAINED):
         return scope
 
     names_since = ctx.now - NAMES_INTERVAL
     if not any(pod.step in (PodStep.PENDING, PodStep.TERMINATING) for pod in ctx.node.remaining_ordinary_pods):
-        names_since = max(names_since, *deleted)  # A member may be next, so the lookups must follow the last deletion.
+        # A member may be next, so the lookups must follow the last deletion.
+        names_since = max(names_since, *deletion_times)
     scope = replace(scope, names_since=names_since)
     if not is_allowed(ctx) or not _describe_symptom(ctx):
         return scope
+
     claims = scope.checks.claims.union(pod.namespace for pod in _list_replacements(ctx) if pod.spec.claims)
     checks = replace(scope.checks, pods_on=scope.checks.pods_on | {UNSCHEDULED}, claims=claims)
     return replace(scope, all_nodes=True, checks=checks)
@@ -86,24 +90,29 @@ def _describe_symptom(ctx: StepContext) -> str:
     names = [path for ensemble in ctx.state.ensembles for path in list_known_names(ctx.snapshot, ensemble)]
     if any(results[path].was_open for path in list_failures(names, results)):
         return "the members' names no longer resolve"
+
     # Without a replacement pod, the only cause that is looked up is a FailedCreate Event.
     refused = next((pod for pod in ctx.node.pods if pod.cause and pod.successor is None), None)
-    return f"the API server refuses to create {ctx.name_pod(refused.pod)}" if refused is not None else ""
+    return f"the API server refuses to create {ctx.name_pod(refused.key)}" if refused is not None else ""
 
 
 def _missing_pod_reason(ctx: StepContext) -> str:
     if not (symptom := _describe_symptom(ctx)):
         return ""
-    held = list_held_pods(ctx.snapshot, _list_replacements(ctx), Cordons(frozenset({ctx.node.name}), is_settled=True))
-    return f"{symptom}, and the evicted pod {held[0].namespace}/{held[0].name} fits on no other node" if held else ""
+    own_cordon = Cordons(frozenset({ctx.node.name}), is_settled=True)
+    held = list_held_pods(ctx.snapshot, _list_replacements(ctx), own_cordon)
+    if not held:
+        return ""
+    return f"{symptom}, and the evicted pod {held[0].key.qualified_name} fits on no other node"
 
 
 def _lost_quorum_reason(ctx: StepContext) -> str:
-    """Members that only time out may be merely slow, so that is no reason."""
-    for pod in (pod for pod in ctx.node.pods if pod.step is PodStep.UNSCHEDULABLE):
+    """Return a reason if an ensemble without quorum needs this node. Timeouts are none: the members may be slow."""
+    unschedulable = [pod for pod in ctx.node.pods if pod.step is PodStep.UNSCHEDULABLE]
+    for pod in unschedulable:
         quorum = ctx.state.observed.quorums.get(pod.ensemble) if pod.ensemble is not None else None
         if quorum is not None and quorum.health == QuorumHealth.NO_QUORUM and not quorum.late:
-            return f"quorum is lost, and {ctx.name_pod(pod.pod)} fits on no other node"
+            return f"quorum is lost, and {ctx.name_pod(pod.key)} fits on no other node"
     return ""
 
 
@@ -123,10 +132,10 @@ def _lasting_refusal_reason(ctx: StepContext) -> str:
 
     # The timeout of any of these would end the run with the node cordoned.
     leaving = (pod for pod in node.pods if not pod.step.is_finished and pod.step is not PodStep.PENDING)
-    is_timeout = any(has_timed_out(ctx, WaitKey(Awaited.POD_STEP, pod.pod.uid)) for pod in leaving)
+    is_timeout = any(has_timed_out(ctx, WaitKey(Awaited.POD_STEP, pod.key.uid)) for pod in leaving)
     if downtime < STRANDED_TIMEOUT and not is_timeout:
         return ""
-    name = ctx.name_pod(stranded.pod)
+    name = ctx.name_pod(stranded.key)
     return f"{describe_refusal(refused)}, and {name} fits on no other node. {describe_next_action(ctx, refused)}"
 
 
@@ -134,12 +143,12 @@ def _list_members_ahead(ctx: StepContext, refused: list[PodRun]) -> list[PodRun]
     """Return the members that have gone before the refused pods and have no new node yet."""
     would_go_first = all(find_refusing_budget(ctx, pod) is not None for pod in refused)
     members = (pod for pod in ctx.node.pods if pod.member and pod.step.is_possibly_down and not pod.successor_node)
-    return [member for member in members if would_go_first or member.pod.uid in ctx.state.drain.evicted]
+    return [member for member in members if would_go_first or member.key.uid in ctx.state.drain.evicted]
 
 
 def _needs_this_node(ctx: StepContext, member: PodRun) -> bool:
     """Return whether no other node can take the member. Until it has a replacement pod, that is a prediction."""
-    if member.step is PodStep.UNSCHEDULABLE or member.pod.uid in ctx.state.drain.stranded:
+    if member.step is PodStep.UNSCHEDULABLE or member.key.uid in ctx.state.drain.stranded:
         return True
     planned = ctx.state.find_planned_member(member, ctx.node.name)
     return planned is not None and planned.placement.needs_uncordon
@@ -168,21 +177,28 @@ def advance_give_back(ctx: StepContext, *, has_leases: bool) -> bool:
     if not ctx.state.drain.give_back_reason:
         if not (reason := _find_lasting_reason(ctx)):
             return False
-        ctx.update_drain(give_back_reason=reason)
-        if ctx.node.step is NodeStep.DRAINED:  # pods will return, so a resume must drain it again
-            ctx.enter_node_step(NodeStep.DRAIN)
-        ctx.update_node(health=None)
+        _begin_give_back(ctx, reason)
+
+    name = ctx.node.name
     if ctx.run.status is RunStatus.PAUSED:
-        resume_run(ctx, f"Resumed: {ctx.node.name} is needed")
-    name, observed = ctx.node.name, find_node(ctx.snapshot, ctx.node.name)
+        resume_run(ctx, f"Resumed: {name} is needed")
     ctx.set_message(f"Giving {name} back: {ctx.state.drain.give_back_reason}")
+
+    observed = find_node(ctx.snapshot, name)
     can_send = has_leases and ctx.now >= ctx.state.cordon.retry_at
     if not ctx.node.cordoned_by_us:
         finish_give_back(ctx)
-    elif observed is not None and can_send and lease_renewal.announce_intent(ctx, "uncordon", name):
-        change = CordonNode(observed, False, build_uncordon_annotations(observed))
+    elif observed is not None and can_send and lease_renewal.announce_intent(ctx, IntentVerb.UNCORDON, name):
+        change = CordonNode(observed, unschedulable=False, annotations=build_uncordon_annotations(observed))
         ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {name} to give it back")
     return True
+
+
+def _begin_give_back(ctx: StepContext, reason: str) -> None:
+    ctx.update_drain(give_back_reason=reason)
+    if ctx.node.step is NodeStep.DRAINED:  # pods will return, so a resume must drain it again
+        ctx.enter_node_step(NodeStep.DRAIN)
+    ctx.update_node(health=None)
 
 
 def finish_give_back(ctx: StepContext) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Mapping
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -16,7 +17,7 @@ from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.eviction_result import EvictionOutcome
-from zktui.maintenance.model.node_checks import Baseline, CheckResult, CheckWait
+from zktui.maintenance.model.node_checks import Baseline, CheckWait, NodeCheckResult
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import NodeCheck, Options
 from zktui.maintenance.model.outcome import RunOutcome, UnplannedEvent
@@ -135,10 +136,21 @@ class PodStep(enum.StrEnum):
         return self.is_deleted or self in (PodStep.SKIPPED, PodStep.IGNORED)
 
 
+class EvictionRejection(NamedTuple):
+    """The API server's last refusal of a pod's eviction."""
+
+    message: str
+    budget_version: str
+    """The resourceVersion of the pod's PDB at that time."""
+
+
+NO_REJECTION = EvictionRejection(message="", budget_version="")
+
+
 class PodRun(Struct, frozen=True):
     """The progress of one pod in a run."""
 
-    pod: PodKey
+    key: PodKey
     member: bool
     step: PodStep = PodStep.PENDING
     ensemble: EnsembleKey | None = None
@@ -156,11 +168,11 @@ class PodRun(Struct, frozen=True):
     note: str = ""
     """What the pod is waiting for. Once it is deleted, this is the replacement's state, and can follow "NAME is"."""
     unknown_server: ReplacementTracker | None = None
-    """Set only for a ZooKeeper server that belongs to no known ensemble."""
+    """The replacement's tracker, only for a ZooKeeper server that belongs to no known ensemble."""
     tracker: ReplacementTracker | None = None
     """Identifies the successor. Set for a member that gets a new name, and for a pod that tolerates a cordon."""
     watermark: Watermark | None = None
-    """Set for a member with the only copy of the data, until its replacement has been compared with it."""
+    """The data's watermark for a member with the only copy, until its replacement has been compared with it."""
     cause: str = ""
     """The reason why the replacement does not rejoin, if known. `note` includes it."""
     outage_accepted: bool = False
@@ -202,21 +214,21 @@ class NodeRun(Struct, frozen=True):
     """The seconds spent in each completed step. With `work`, HOLD appears twice: for the work and for the hold."""
     note: str = ""
     health: NodeHealth | None = None
-    """Set once the node is drained."""
+    """The node's state, once it is drained."""
     work: NodeWork | None = None
-    """Set once the node is held, if the run has --exec or --until."""
+    """The progress of the run's --exec or --until, if any, once the node is held."""
     uncordoned: bool = False
     """Whether this process uncordoned the node or found it schedulable after the hold. The Lease does not store it."""
     finished_by: str = ""
     """The id of the run that finished this node while this run was stopped. The node's step is then SKIPPED."""
     baseline: Baseline | None = None
-    """Set from before the cordon until the node's last check is over, if any node check applies."""
-    checks: tuple[CheckResult, ...] = ()
+    """What was healthy before the cordon. It is kept until the node's last check is over, if any node check applies."""
+    checks: tuple[NodeCheckResult, ...] = ()
     """The latest result of each node check. The Lease does not store them."""
     has_unknown_cordon: bool = False
     """Whether it has a cordon that may be this run's or someone else's. The run leaves it. Not stored in the Lease."""
 
-    def get_check(self, check: NodeCheck) -> CheckResult | None:
+    def get_check(self, check: NodeCheck) -> NodeCheckResult | None:
         return next((result for result in self.checks if result.check is check), None)
 
     @property
@@ -285,7 +297,7 @@ class Run(Struct, frozen=True):
     sessions: tuple[SessionCount, ...] = ()
     """The count of each ensemble so far. No decision depends on it, and the Lease does not store it."""
     outcome: RunOutcome | None = None
-    """Set once the run begins to end, or is left unattended."""
+    """The run's outcome, once it begins to end or is left unattended."""
 
     @property
     def node(self) -> NodeRun | None:
@@ -477,7 +489,10 @@ class JournalEvent(Struct, frozen=True):
 
     def is_shown(self, *, verbose: bool) -> bool:
         """Return whether a run's progress lists the event. Polls and checks of nothing are only for programs."""
-        return not self.is_routine or (verbose and self.kind not in _POLL_KINDS and self.data.get("detail") != "")
+        if not self.is_routine:
+            return True
+        has_checked_nothing = self.data.get("detail") == ""
+        return verbose and self.kind not in _POLL_KINDS and not has_checked_nothing
 
     @property
     def is_outcome(self) -> bool:

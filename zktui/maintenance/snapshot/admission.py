@@ -13,18 +13,20 @@ from decimal import Decimal
 
 from msgspec import Struct
 
-from zktui.core.interfaces import ApiResource, DynamicClient, KubeClient, Rejection, Reply, Success, failure_reason
+from zktui.core.interfaces import DynamicClient, KubeClient, Rejection, Reply, Success, failure_reason
+from zktui.core.kube.api_resources import (
+    PODS,
+    STATEFULSETS,
+)
 from zktui.core.kube.objects import POD_NAME_LABEL
 from zktui.core.kube.quantity import parse_quantity
-from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 
 ADMISSION_TIMEOUT = 15.0
 """The time limit in seconds. By default, the API server reports a webhook that does not answer after 10 s."""
 MAX_REASON_LENGTH = 400
 NO_PERMISSION_REASON = "needs create pods"
-PODS = ApiResource("/api/v1", "pods")
-STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")
 
 _SUBJECT_PATTERN = re.compile(r'(pods|Pod) "[^"]*" is (forbidden|invalid): \[?')
 _BUILT_IN_REFUSAL_PATTERN = re.compile(
@@ -59,10 +61,10 @@ class Admission(Struct, frozen=True):
 class TemplateChange(Struct, frozen=True):
     """The change that a rollout is about to make to the pod template."""
 
-    template: Document | None = None
+    template: Unstructured | None = None
     """The whole new template, if it is known."""
-    patch: Document | None = None
-    """Otherwise, the strategic merge patch of the StatefulSet."""
+    patch: Unstructured | None = None
+    """The strategic merge patch of the StatefulSet, if the whole template is not known."""
 
 
 NO_CHANGE = TemplateChange()
@@ -101,7 +103,7 @@ async def _try_admission(
     return classify_admission(await objects.create(PODS, pod, dry_run=True))
 
 
-def build_replacement_pod(statefulset: Document, template: Document, name: str) -> Document:
+def build_replacement_pod(statefulset: Unstructured, template: Unstructured, name: str) -> Unstructured:
     """Return the pod that the controller would create, but without an owner, which takes further permissions."""
     volumes = {get_text(volume, "name"): volume for volume in get_objects(template, "spec", "volumes")}
     for claim_template in get_objects(statefulset, "spec", "volumeClaimTemplates"):
@@ -128,7 +130,7 @@ def build_replacement_pod(statefulset: Document, template: Document, name: str) 
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
-def classify_admission(reply: Reply[Document]) -> Admission:
+def classify_admission(reply: Reply[Unstructured]) -> Admission:
     """Interpret the reply to the dry run. The admission plugins identify themselves only in its message."""
     if isinstance(reply, Success):
         return Admission(AdmissionStatus.ADMITTED)

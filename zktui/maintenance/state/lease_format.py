@@ -19,8 +19,6 @@ from zktui.maintenance.model.options import Options, Until
 from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.model.run import JsonValue, NodeStep, PodStep, RunStatus
 
-EXEC_INTENT = "exec"
-"""The verb with which the record announces that the command is about to start."""
 WORK_OPTIONS = ("exec", "until", "hold_timeout", "no_wait_for")
 """The options that are stored in `work` and `checks`, and never in `options`."""
 
@@ -64,9 +62,9 @@ class StoredTracker(_Stored, rename={"workload_name": "maker", "siblings": "kin"
     responds: bool
 
 
-class StoredPod(_Stored, rename={"successor_node": "on", "successor_name": "called", "tracker": "line"}):
+class StoredPod(_Stored, rename={"name": "pod", "successor_node": "on", "successor_name": "called", "tracker": "line"}):
     ns: str
-    pod: str
+    name: str
     uid: str
     step: PodStep
     ensemble: int | None = None

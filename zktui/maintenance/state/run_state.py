@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from msgspec import Struct
 
@@ -15,6 +15,7 @@ from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.outcome import EnsembleCondition
 from zktui.maintenance.model.plan import Action, Finding, GateName, PlannedMember
 from zktui.maintenance.model.run import (
+    EvictionRejection,
     JournalEvent,
     JournalKind,
     JsonValue,
@@ -41,6 +42,7 @@ from zktui.maintenance.state.effects import (
     SetTimer,
     UpdateLease,
 )
+from zktui.maintenance.state.intent import Intent
 from zktui.maintenance.state.node_annotations import get_cordon_run_id, may_have_run_cordon
 from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.structs import replace, takes_fields_of, takes_key_and_fields_of
@@ -54,9 +56,6 @@ FAST_POLL_DURATION = 60.0
 IDLE_POLL_INTERVAL = 2.0
 """Seconds between snapshots during a hold or a pause."""
 _ROUTINE_KINDS = (JournalKind.PLAN, JournalKind.BUDGET, JournalKind.SCHEDULED, JournalKind.VERIFIED)
-
-Intent = tuple[str, str]
-"""A change that is about to be sent, as (verb, target), such as ("evict", UID) or ("cordon", node)."""
 
 
 class QuorumObservation(Struct, frozen=True):
@@ -137,9 +136,9 @@ class Surroundings(Struct, frozen=True):
     """What the run has seen of the cluster, so that it notices the changes that it did not make."""
 
     members: Mapping[str, WatchedMember] = {}
-    """By pod UID."""
+    """The watched members, by pod UID."""
     boot_ids: Mapping[str, frozenset[str]] = {}
-    """By node UID. A watch can lag behind a direct read, so every ID that was seen is kept."""
+    """The boot IDs that were seen, by node UID. All are kept, because a watch can lag behind a direct read."""
     updates: frozenset[str] = frozenset()
     """The workloads with a rolling update in progress."""
     outdated: Mapping[str, str] = {}
@@ -172,6 +171,11 @@ class StartState(Struct, frozen=True):
     """What the resume found in the members' containers. A new run has shown that in its review."""
 
 
+class ForbiddenPeriod(NamedTuple):
+    first_at: float
+    last_at: float
+
+
 class LeaseState(Struct, frozen=True):
     """The run's Leases, which `engine.lease_renewal` maintains. Each mapping is by namespace."""
 
@@ -189,7 +193,7 @@ class LeaseState(Struct, frozen=True):
     """The comparable form of the record that is being written."""
     retry_at: float = float("-inf")
     """The earliest time for the next Lease write, after one was rejected or got no response."""
-    forbidden: Mapping[str, tuple[float, float]] = {}
+    forbidden: Mapping[str, ForbiddenPeriod] = {}
     """The times of the first and the last 403 since the last successful renewal."""
     observations: Mapping[str, tuple[str, float]] = {}
     """The resourceVersion of another holder's Lease and the time since which it has been unchanged."""
@@ -241,7 +245,7 @@ class DrainState(Struct, frozen=True):
     give_back_reason: str = ""
     """Why the current node is being given back. Once it is set, the run only uncordons that node and ends."""
     overrides: frozenset[tuple[str, GateName]] = frozenset()
-    rejections: Mapping[str, tuple[str, str]] = {}
+    rejections: Mapping[str, EvictionRejection] = {}
     """By pod UID, the message of the last rejected eviction and the PDB's resourceVersion at that time."""
     elections: int = 0
     """The number of elections caused by this process's evictions."""
@@ -252,11 +256,16 @@ class DrainState(Struct, frozen=True):
     """
 
 
+class SeenBoot(NamedTuple):
+    boot_id: str
+    at: float
+
+
 class HoldState(Struct, frozen=True):
     """The state of the hold step, and of the wait for the node that follows it."""
 
     heartbeat: Heartbeat = Heartbeat()
-    reboot_seen: tuple[str, float] | None = None
+    reboot_seen: SeenBoot | None = None
     """The current node's new boot ID, and the time at which it was first read. A pause resets it."""
     journaled_wait: str = ""
     """The last wait for --exec or --until that was journaled."""
@@ -275,12 +284,17 @@ class PauseState(Struct, frozen=True):
     """Whether a user can resume a paused run."""
 
 
+class RequestedAction(NamedTuple):
+    action: Action
+    confirmation: str
+
+
 class UserRequests(Struct, frozen=True):
     """The commands of the user that have yet to be carried out."""
 
     skipping: str = ""
     """The node that the user skipped, until it is uncordoned."""
-    action: tuple[Action, str] | None = None
+    action: RequestedAction | None = None
     """The action that the user requested, with its confirmation. It is prepared from the next snapshot."""
     remediations: tuple[Remediation, ...] = ()
     """The remaining changes of the requested action, in order."""
@@ -307,9 +321,9 @@ class ObservedState(Struct, frozen=True):
     """The status counts that were last journaled, by PDB UID."""
     surroundings: Surroundings = Surroundings()
     pools: PoolRecord | None = None
-    """Set from the first list of nodes, if the `capacity` check applies."""
+    """The node pools, taken from the first list of nodes, if the `capacity` check applies."""
     ready_periods: Mapping[str, ReadyPeriod] = {}
-    """Those of the agents on the nodes that were read since the last baseline, by pod UID."""
+    """The Ready periods of the agents on the nodes that were read since the last baseline, by pod UID."""
     crashing_owners: frozenset[str] = frozenset()
     """The UIDs of the controllers that had a crash-looping pod on a node before its drain."""
 
@@ -344,7 +358,7 @@ class MachineState(Struct, frozen=True):
     @property
     def namespaces(self) -> tuple[str, ...]:
         """The namespaces in which the run needs a Lease."""
-        return tuple(sorted({part.namespace for e in self.ensembles for part in e.parts}))
+        return tuple(sorted({part.namespace for ensemble in self.ensembles for part in ensemble.parts}))
 
     @property
     def primary_namespace(self) -> str:
@@ -358,22 +372,32 @@ class MachineState(Struct, frozen=True):
     def with_nodes(self, nodes: tuple[NodeRun, ...]) -> MachineState:
         return replace(self, run=replace(self.run, nodes=nodes))
 
+    def iter_pods(self) -> Iterator[PodRun]:
+        """Yield the pods that the run tracks on all of its nodes."""
+        for node in self.run.nodes:
+            yield from node.pods
+
     def get_ensemble(self, key: EnsembleKey | None) -> Ensemble | None:
-        return next((e for e in self.ensembles if e.key == key), None)
+        return next((ensemble for ensemble in self.ensembles if ensemble.key == key), None)
 
     def find_planned_member(self, pod: PodRun, node: str) -> PlannedMember | None:
         """Return the plan's entry for this member on this node."""
+        plan = next((plan for plan in self.run.plan.nodes if plan.name == node), None)
+        if plan is None:
+            return None
+
         names = self._list_past_names(pod)
-        for plan in self.run.plan.nodes:
-            if plan.name == node:
-                candidates = (m for m in plan.members if m.pod.name in names and m.pod.namespace == pod.pod.namespace)
-                return next((m for m in candidates if m.ensemble == pod.ensemble), None)
+        for member in plan.members:
+            is_same_pod = member.pod.name in names and member.pod.namespace == pod.key.namespace
+            if is_same_pod and member.ensemble == pod.ensemble:
+                return member
         return None
 
     def _list_past_names(self, pod: PodRun) -> set[str]:
         """Return the names of the pod and of its predecessors. The plan lists the member under the oldest name."""
-        predecessors = {p.successor.uid: p.pod for n in self.run.nodes for p in n.pods if p.successor is not None}
-        names, predecessor = {pod.pod.name}, predecessors.get(pod.pod.uid)
+        predecessors = {moved.successor.uid: moved.key for moved in self.iter_pods() if moved.successor is not None}
+        names = {pod.key.name}
+        predecessor = predecessors.get(pod.key.uid)
         while predecessor is not None and predecessor.name not in names:
             names.add(predecessor.name)
             predecessor = predecessors.get(predecessor.uid)
@@ -417,13 +441,18 @@ class StepContext:
     @property
     def user(self) -> str:
         """The name of the user who drives the run, from a holder such as `ann@laptop/7 (RUN)`."""
-        return self.state.holder.partition(" (")[0].rsplit("@", 1)[0]
+        identity, _, _ = self.state.holder.partition(" (")
+        return identity.rsplit("@", 1)[0]
 
     def has_own_cordon(self, node: Node) -> bool:
         """Return whether the node has this run's cordon. If it no longer shows that, the last verdict holds."""
         cordon = self.state.cordon
         was_own = node.name in self.run.cordoned and node.name not in cordon.unconfirmed | cordon.assumed
         return may_have_run_cordon(node, self.run.id) if was_own else get_cordon_run_id(node) == self.run.id
+
+    def list_member_pods(self) -> list[Pod]:
+        """Return the pods of all of the run's ensembles in the latest snapshot."""
+        return [pod for ensemble in self.state.ensembles for pod in self.snapshot.get_member_pods(ensemble)]
 
     def qualify_name(self, namespace: str, name: str) -> str:
         """Return the name of an ensemble or a member, with its namespace if the run affects more than one."""
@@ -515,10 +544,11 @@ class StepContext:
     def update_pod(self, uid: str, **fields: Any) -> PodRun:
         """Update the current node's pod with this original UID. A new step restarts its timer, unless it is a retry."""
         node = self.node
-        old = next(pod for pod in node.pods if pod.pod.uid == uid)
+        old = next(pod for pod in node.pods if pod.key.uid == uid)
         new = replace(old, **fields)
         if new == old:  # Each snapshot updates every pod of a busy node, and changes few.
             return old
+
         self._replace_node(replace(node, pods=tuple(new if pod is old else pod for pod in node.pods)))
         retried = {old.step, new.step} == {PodStep.GATE, PodStep.EVICT}
         if new.step is not old.step and not retried:
@@ -560,11 +590,18 @@ class StepContext:
         routine: bool = False,
     ) -> None:
         """Append a journal event about `node`, or else about the current node."""
-        node_name = node or (self.run.node.name if self.run.node is not None else "")
-        routine = routine or kind in _ROUTINE_KINDS
-        pod_name, uid = (pod.name, pod.uid) if pod is not None else ("", "")
+        if not node and self.run.node is not None:
+            node = self.run.node.name
         event = JournalEvent(
-            0, 0.0, kind, text, node=node_name, pod=pod_name, uid=uid, data=data or {}, is_routine=routine
+            seq=0,
+            timestamp=0.0,
+            kind=kind,
+            text=text,
+            node=node,
+            pod=pod.name if pod is not None else "",
+            uid=pod.uid if pod is not None else "",
+            data=data or {},
+            is_routine=routine or kind in _ROUTINE_KINDS,
         )
         self.effects.append(AppendEvent(event))
 
@@ -636,7 +673,12 @@ def find_pod(snapshot: ClusterSnapshot, uid: str, node: str) -> Pod | None:
     pod_lists = [*snapshot.pods.values()]
     if node in snapshot.pods_by_node:
         pod_lists.append(snapshot.pods_by_node[node])
-    return next((pod for pods in pod_lists for pod in pods.value or () if pod.uid == uid), None)
+
+    for pods in pod_lists:
+        for pod in pods.value or ():
+            if pod.uid == uid:
+                return pod
+    return None
 
 
 def is_node_gone(ctx: StepContext) -> bool:

@@ -17,10 +17,10 @@ from typing import cast
 
 from msgspec import Struct
 
-from zktui.core import command_hints
-from zktui.core.command_hints import ConnectionFlags
+from zktui.core.advice import command_hints
+from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import DEMO_CONTEXTS, ClusterContext
-from zktui.core.kube.unstructured import Document, dump_json, get_bool, get_mapping, get_nested, get_text
+from zktui.core.kube.unstructured import Unstructured, dump_json, get_bool, get_mapping, get_nested, get_text
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
@@ -60,7 +60,7 @@ class DrillRecovery(Struct, frozen=True):
     """The start of a kubectl command for this cluster."""
     applied: bool
     """Whether zktui managed the fields through server-side apply, and must do so again."""
-    manifest: Document
+    manifest: Unstructured
 
     @property
     def journal(self) -> Path:
@@ -77,7 +77,7 @@ class DrillRecovery(Struct, frozen=True):
         flags = dict(itertools.pairwise(self.kubectl))
         merged = next((arg for arg in self.kubectl if arg.startswith("KUBECONFIG=")), "")
         kubeconfig = flags.get("--kubeconfig", merged.removeprefix("KUBECONFIG="))
-        return ConnectionFlags(flags.get("--context", ""), kubeconfig, "")
+        return ConnectionFlags(flags.get("--context", ""), kubeconfig, namespace="")
 
     @property
     def finish_command(self) -> str:
@@ -104,10 +104,10 @@ class DrillRecovery(Struct, frozen=True):
         )
 
 
-def to_manifest(document: Document) -> Document:
+def to_manifest(document: Unstructured) -> Unstructured:
     """Return the object as it would be created, without the fields that the API server adds."""
     metadata = {k: v for k, v in get_mapping(document, "metadata").items() if k not in SERVER_SET_METADATA}
-    body = {k: v for k, v in document.items() if k != "status"}
+    body = {key: value for key, value in document.items() if key != "status"}
     return {"apiVersion": "apps/v1", "kind": "StatefulSet", **body, "metadata": metadata}
 
 
@@ -124,6 +124,7 @@ def write_recovery_files(recovery: DrillRecovery) -> None:
         f"  {read_znode}\n  {delete_znode}\n\n"
         f"4. Mark the drill as finished:\n  {touch}\n"
     )
+
     record = {
         "namespace": recovery.namespace,
         "name": recovery.name,
@@ -135,6 +136,7 @@ def write_recovery_files(recovery: DrillRecovery) -> None:
         "kubectl": list(recovery.kubectl),
         "applied": recovery.applied,
     }
+
     try:
         recovery.folder.mkdir(parents=True, mode=0o700, exist_ok=True)
         _write_durably(recovery.folder / MANIFEST_FILE, dump_json(recovery.manifest, indent=2) + "\n")
@@ -194,7 +196,7 @@ def list_other_cluster_drills(state_dir: Path, context: ClusterContext) -> tuple
 
 def _is_same_cluster(recovery: DrillRecovery, context: ClusterContext) -> bool:
     """Compare the context as well as the address, because tunnels can give several clusters the same address."""
-    return recovery.server == context.server and recovery.connection_flags.context in ("", context.context)
+    return recovery.server == context.server and recovery.connection_flags.context in ("", context.name)
 
 
 def _iter_unfinished(state_dir: Path) -> Iterator[DrillRecovery]:
@@ -212,14 +214,15 @@ def _read_recovery(folder: Path) -> DrillRecovery | None:
         manifest = _read_json_object(folder / MANIFEST_FILE)
     except (OSError, ValueError):
         return None
+
     fields = {key: get_text(record, key) for key in ("namespace", "name", "uid", "path", "data", "container", "server")}
     kubectl = get_nested(record, "kubectl")
     prefix = tuple(str(arg) for arg in cast("Sequence[object]", kubectl)) if isinstance(kubectl, list) else ("kubectl",)
     return DrillRecovery(folder, **fields, kubectl=prefix, applied=get_bool(record, "applied"), manifest=manifest)
 
 
-def _read_json_object(path: Path) -> Document:
+def _read_json_object(path: Path) -> Unstructured:
     document: object = json.loads(path.read_text(encoding="utf-8"))
     if not isinstance(document, Mapping):
         raise ValueError("not an object")
-    return cast("Document", document)
+    return cast("Unstructured", document)

@@ -13,17 +13,24 @@ from typing import cast
 
 from msgspec import Struct
 
-from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, Success
-from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_text
+from zktui.core.interfaces import DynamicClient, Rejection, Reply, Success
+from zktui.core.kube.api_resources import (
+    BUDGETS,
+    CONFIG_MAPS,
+    SERVICES,
+    STATEFULSETS,
+    ApiResource,
+)
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_text
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.diff import Difference, diff_documents
 from zktui.util.text import join_names
 
 RESOURCES_BY_KIND = {
-    "Service": ApiResource("/api/v1", "services"),
-    "ConfigMap": ApiResource("/api/v1", "configmaps"),
-    "PodDisruptionBudget": ApiResource("/apis/policy/v1", "poddisruptionbudgets"),
-    "StatefulSet": ApiResource("/apis/apps/v1", "statefulsets"),
+    "Service": SERVICES,
+    "ConfigMap": CONFIG_MAPS,
+    "PodDisruptionBudget": BUDGETS,
+    "StatefulSet": STATEFULSETS,
 }
 """The kinds of object that the manifests contain."""
 
@@ -70,7 +77,7 @@ class ApplyResult(Struct, frozen=True):
 
     title: str
     """The object's name as kubectl prints it, such as `statefulset.apps/zk`."""
-    document: Document
+    document: Unstructured
     status: ApplyStatus
     differences: tuple[Difference, ...] = ()
     """The differences between the live object and the applied one."""
@@ -78,8 +85,8 @@ class ApplyResult(Struct, frozen=True):
     error: str = ""
     """The server's message if the object was not accepted."""
     forbidden: bool = False
-    before: Document | None = None
-    after: Document | None = None
+    before: Unstructured | None = None
+    after: Unstructured | None = None
     replaces_members: bool = False
     """Whether the template of an existing StatefulSet changes, so that its members are replaced."""
     warnings: tuple[str, ...] = ()
@@ -89,53 +96,69 @@ class ApplyResult(Struct, frozen=True):
     def summary(self) -> str:
         """The line that kubectl apply prints, such as `service/zk-hs created`, with the error if there is one."""
         status = "outcome unknown" if self.status is ApplyStatus.UNKNOWN else self.status.value
-        return f"{self.title} {status}" + ("" if self.status.is_accepted else f": {self.error}")
+        line = f"{self.title} {status}"
+        return line if self.status.is_accepted else f"{line}: {self.error}"
 
     @property
     def rejection_reasons(self) -> tuple[str, ...]:
         """The reasons why the object was not accepted."""
-        return tuple(c.message for c in self.conflicts) or (() if self.status.is_accepted else (self.error,))
+        if self.conflicts:
+            return tuple(conflict.message for conflict in self.conflicts)
+        return () if self.status.is_accepted else (self.error,)
 
 
-def get_api_resource(document: Document) -> ApiResource:
+def get_api_resource(document: Unstructured) -> ApiResource:
     """Return the document's API resource. Raises `KeyError` for a kind that the manifests do not use."""
     return RESOURCES_BY_KIND[get_text(document, "kind")]
 
 
-def format_title(document: Document) -> str:
+def format_title(document: Unstructured) -> str:
     """Return the kind, group and name as kubectl prints them: `service/zk-hs`, `statefulset.apps/zk`."""
     group = get_text(document, "apiVersion").rpartition("/")[0]
     kind = get_text(document, "kind").lower()
-    return f"{kind}{f'.{group}' if group else ''}/{get_text(document, 'metadata', 'name')}"
+    name = get_text(document, "metadata", "name")
+    return f"{kind}.{group}/{name}" if group else f"{kind}/{name}"
 
 
 async def preview(
-    client: DynamicClient, documents: Sequence[Document], *, force: bool = False
+    client: DynamicClient, documents: Sequence[Unstructured], *, force: bool = False
 ) -> tuple[ApplyResult, ...]:
     """Return the result of a dry run for each document. Changes nothing."""
     dry_runs = (_apply_one(client, document, force=force, dry_run=True) for document in documents)
     return tuple(await asyncio.gather(*dry_runs))
 
 
-async def apply_object(client: DynamicClient, document: Document, *, force: bool = False) -> ApplyResult:
+async def apply_object(client: DynamicClient, document: Unstructured, *, force: bool = False) -> ApplyResult:
     """Apply one object once. If the outcome is unknown, applying it again is safe and shows the state."""
     return await _apply_one(client, document, force=force, dry_run=False)
 
 
-async def _apply_one(client: DynamicClient, document: Document, *, force: bool, dry_run: bool) -> ApplyResult:
+async def _apply_one(client: DynamicClient, document: Unstructured, *, force: bool, dry_run: bool) -> ApplyResult:
     resource = get_api_resource(document)
-    namespace, name = get_text(document, "metadata", "namespace"), get_text(document, "metadata", "name")
+    namespace = get_text(document, "metadata", "namespace")
+    name = get_text(document, "metadata", "name")
     live_reply = await client.read(resource, namespace, name)
-    if not isinstance(live_reply, Success) and not (isinstance(live_reply, Rejection) and live_reply.is_not_found):
+    if isinstance(live_reply, Success):
+        before = live_reply.value
+        body = with_live_claim_templates(document, before)
+    elif isinstance(live_reply, Rejection) and live_reply.is_not_found:
+        before = None
+        body = document
+    else:
         return _build_failure(document, live_reply)
-    before = live_reply.value if isinstance(live_reply, Success) else None
-    body = document if before is None else with_live_claim_templates(document, before)
+
     reply = await client.apply(resource, body, force=force, dry_run=dry_run)
     if not isinstance(reply, Success):
         return _build_failure(document, reply)
+
     changes = diff_documents(before, reply.value)
-    status = ApplyStatus.CREATED if before is None else ApplyStatus.CONFIGURED if changes else ApplyStatus.UNCHANGED
-    replaces_members = before is not None and any(d.path.startswith(".spec.template") for d in changes)
+    if before is None:
+        status = ApplyStatus.CREATED
+    elif changes:
+        status = ApplyStatus.CONFIGURED
+    else:
+        status = ApplyStatus.UNCHANGED
+    replaces_members = before is not None and any(change.path.startswith(".spec.template") for change in changes)
     return ApplyResult(
         format_title(document),
         document,
@@ -148,13 +171,14 @@ async def _apply_one(client: DynamicClient, document: Document, *, force: bool, 
     )
 
 
-def with_live_claim_templates(document: Document, live: Document) -> Document:
+def with_live_claim_templates(document: Unstructured, live: Unstructured) -> Unstructured:
     """Return the document with the live PVC templates if they differ from its own only by the server's defaults.
 
     The list is immutable and owned as a whole, so without the defaults it would look like a change.
     """
     path = ("spec", "volumeClaimTemplates")
-    desired, existing = get_objects(document, *path), get_objects(live, *path)
+    desired = get_objects(document, *path)
+    existing = get_objects(live, *path)
     if not desired or len(desired) != len(existing) or not all(map(_is_subset, desired, existing)):
         return document
     return {**document, "spec": {**get_mapping(document, "spec"), "volumeClaimTemplates": [*existing]}}
@@ -163,12 +187,13 @@ def with_live_claim_templates(document: Document, live: Document) -> Document:
 def _is_subset(part: object, whole: object) -> bool:
     """Return whether everything in `part` is also in `whole`."""
     if isinstance(part, dict) and isinstance(whole, dict):
-        subset, superset = cast("Document", part), cast("Document", whole)
+        subset = cast("Unstructured", part)
+        superset = cast("Unstructured", whole)
         return all(key in superset and _is_subset(value, superset[key]) for key, value in subset.items())
     return part == whole
 
 
-def _build_failure(document: Document, reply: Reply[Document]) -> ApplyResult:
+def _build_failure(document: Unstructured, reply: Reply[Unstructured]) -> ApplyResult:
     title = format_title(document)
     match reply:
         case Rejection():
@@ -209,7 +234,7 @@ def to_json(result: ApplyResult) -> dict[str, JsonValue]:
         "object": result.title,
         "outcome": result.status.value,
         "changes": [{"path": d.path, "before": d.before, "after": d.after} for d in result.differences],
-        "conflicts": [{"manager": c.manager, "field": c.field} for c in result.conflicts],
+        "conflicts": [{"manager": conflict.manager, "field": conflict.field} for conflict in result.conflicts],
         "message": result.error or None,
         "replacesMembers": result.replaces_members,
         "warnings": [*result.warnings],

@@ -11,13 +11,14 @@ from typing import Any, cast
 import yaml
 from msgspec import Struct
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
 from zktui.core.kube.quantity import canonicalize_quantity, parse_quantity
-from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_objects, get_strings, get_text
 from zktui.core.zookeeper.jvm_heap import find_max_heap
 from zktui.core.zookeeper.types import DEFAULT_CLIENT_PORT
 
-DEFAULT_MANIFEST, TUTORIAL_MANIFEST = "zookeeper.yaml", "tutorial-3.4.yaml"
+DEFAULT_MANIFEST = "zookeeper.yaml"
+TUTORIAL_MANIFEST = "tutorial-3.4.yaml"
 DEFAULT_NAME = "zk"
 """The ensemble's name in the manifests, and the prefix of all their object names."""
 
@@ -58,7 +59,7 @@ def read_manifest(filename: str) -> str:
     return Path(__file__).parents[3].joinpath("manifests", filename).read_text(encoding="utf-8")
 
 
-def render_manifest(spec: DeploySpec) -> tuple[Document, ...]:
+def render_manifest(spec: DeploySpec) -> tuple[Unstructured, ...]:
     """Return the objects to apply in order, with everything that a pod needs before the StatefulSet.
 
     Quantities are in the server's canonical form. Otherwise applying them again would look like a change.
@@ -97,7 +98,7 @@ def find_spec_error(spec: DeploySpec) -> str:
     return _find_heap_error(render_manifest(spec)[-1])
 
 
-def _find_heap_error(statefulset: Document) -> str:
+def _find_heap_error(statefulset: Unstructured) -> str:
     for container in get_objects(statefulset, "spec", "template", "spec", "containers"):
         heap = find_max_heap(get_strings(container, "command"), {})
         requested = get_text(container, "resources", "requests", "memory")
@@ -121,6 +122,7 @@ def _rename_objects(value: Any, names: set[str], name: str) -> Any:
 def _customize_statefulset(sts_spec: dict[str, Any], deploy_spec: DeploySpec) -> None:
     if deploy_spec.members is not None:
         sts_spec["replicas"] = deploy_spec.members
+
     for container in sts_spec["template"]["spec"]["containers"]:
         if deploy_spec.image:
             container["image"] = deploy_spec.image
@@ -130,6 +132,7 @@ def _customize_statefulset(sts_spec: dict[str, Any], deploy_spec: DeploySpec) ->
         container["resources"]["requests"] = {key: canonicalize_quantity(str(value)) for key, value in requests.items()}
         flags = {"servers": str(deploy_spec.members or ""), "heap": deploy_spec.heap}
         container["command"] = [_with_flags(arg, flags) for arg in container["command"]]
+
     for claim in sts_spec["volumeClaimTemplates"]:
         if deploy_spec.storage_class:
             claim["spec"]["storageClassName"] = deploy_spec.storage_class
@@ -144,7 +147,7 @@ def _with_flags(command: str, flags: dict[str, str]) -> str:
     return command
 
 
-def to_yaml(document: Document) -> str:
+def to_yaml(document: Unstructured) -> str:
     """Return the document as `kubectl get -o yaml` would print it, without the server-set fields."""
     stripped = {key: value for key, value in copy.deepcopy(dict(document)).items() if key != "status"}
     metadata = stripped.get("metadata")

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from zktui.core.kube.quantity import canonicalize_quantity, parse_quantity
-from zktui.core.kube.unstructured import Document, get_mapping, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_strings, get_text
 from zktui.core.zookeeper.jvm_heap import find_max_heap
 
 RESOURCE_NAMES = ("cpu", "memory")
@@ -26,9 +26,10 @@ class ResourceRequirements(Struct, frozen=True):
     def __bool__(self) -> bool:
         return bool(self.requests or self.limits)
 
-    def to_document(self) -> Document:
+    def to_document(self) -> Unstructured:
         """Return a container's `resources` with only these values."""
-        return {key: dict(part) for key, part in (("requests", self.requests), ("limits", self.limits)) if part}
+        parts = {"requests": self.requests, "limits": self.limits}
+        return {key: dict(quantities) for key, quantities in parts.items() if quantities}
 
 
 def parse_resources(argument: str) -> dict[str, str]:
@@ -45,19 +46,19 @@ def parse_resources(argument: str) -> dict[str, str]:
     return quantities
 
 
-def build_resources_patch(container: str, requirements: ResourceRequirements) -> Document:
+def build_resources_patch(container: str, requirements: ResourceRequirements) -> Unstructured:
     """Return a strategic merge patch for the StatefulSet."""
     change = {"name": container, "resources": requirements.to_document()}
     return {"spec": {"template": {"spec": {"containers": [change]}}}}
 
 
-def find_template_container(statefulset: Document, name: str) -> Document | None:
+def find_template_container(statefulset: Unstructured, name: str) -> Unstructured | None:
     containers = get_objects(statefulset, "spec", "template", "spec", "containers")
-    return next((c for c in containers if get_text(c, "name") == name), None)
+    return next((container for container in containers if get_text(container, "name") == name), None)
 
 
 def get_effective_resources(
-    container: Document, requirements: ResourceRequirements
+    container: Unstructured, requirements: ResourceRequirements
 ) -> tuple[dict[str, str], dict[str, str]]:
     """Return the resulting requests and limits. A limit without a request is also the request, as on the server."""
     requests = {**_stringify_values(get_mapping(container, "resources", "requests")), **requirements.requests}
@@ -65,23 +66,26 @@ def get_effective_resources(
     return {**limits, **requests}, limits
 
 
-def _stringify_values(document: Document) -> dict[str, str]:
+def _stringify_values(document: Unstructured) -> dict[str, str]:
     return {key: str(value) for key, value in document.items()}
 
 
-def find_resources_error(container: Document, requirements: ResourceRequirements) -> str:
+def find_resources_error(container: Unstructured, requirements: ResourceRequirements) -> str:
     """Return why members could not run or would be killed with these resources, or ""."""
     requests, limits = get_effective_resources(container, requirements)
     for name in RESOURCE_NAMES:
-        requested, limit = parse_quantity(requests.get(name, "")), parse_quantity(limits.get(name, ""))
+        requested = parse_quantity(requests.get(name, ""))
+        limit = parse_quantity(limits.get(name, ""))
         if requested is not None and limit is not None and requested > limit:
             return f"The {name} request ({requests[name]}) exceeds the limit ({limits[name]})"
+
     argv = [*get_strings(container, "command"), *get_strings(container, "args")]
-    heap, limit = find_max_heap(argv, get_environment(container)), parse_quantity(limits.get("memory", ""))
+    heap = find_max_heap(argv, get_environment(container))
+    limit = parse_quantity(limits.get("memory", ""))
     if heap is not None and limit is not None and heap >= limit:
         return f"The JVM heap ({heap >> 20} MiB) does not fit the memory limit ({limits['memory']})"
     return ""
 
 
-def get_environment(container: Document) -> dict[str, str]:
-    return {get_text(e, "name"): get_text(e, "value") for e in get_objects(container, "env")}
+def get_environment(container: Unstructured) -> dict[str, str]:
+    return {get_text(entry, "name"): get_text(entry, "value") for entry in get_objects(container, "env")}

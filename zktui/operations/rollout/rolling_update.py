@@ -11,159 +11,64 @@ watches from then on (`takeover`).
 
 from __future__ import annotations
 
-import enum
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 
-from msgspec import Struct
-
-from zktui.core import command_hints
-from zktui.core.interfaces import ApiResource, NoResponse, Rejection, Success, failure_reason
-from zktui.core.kube.availability import describe_not_yet_available, find_pods_not_yet_available
+from zktui.core.advice import command_hints
+from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.managers import find_manager
 from zktui.core.kube.objects import Pod, PodKey
-from zktui.core.kube.unstructured import Document, get_int, get_replicas, get_text
+from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.maintenance.engine.session_counter import SessionCounter
 from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy
-from zktui.maintenance.gates.evaluate import MovedMember
 from zktui.maintenance.gates.phrases import describe_budget
-from zktui.maintenance.gates.restart_checks import RESTART_CODES, check_restarts, require_acknowledged
-from zktui.maintenance.model.client_sessions import SessionCount
-from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import PodStep
+from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
+from zktui.maintenance.model.plan import Gate, GateStatus
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.rollout.apply import ApplyResult
+from zktui.operations.rollout.member_gates import MemberGates
 from zktui.operations.rollout.member_order import (
     describe_order,
     describe_quorum,
     find_member_to_repair,
     is_pod_deleted,
-    is_spec_observed,
     list_outdated,
     plan_order,
 )
 from zktui.operations.rollout.partition import (
-    build_forget_patch,
-    build_hold_patch,
-    build_partition_patch,
     build_release_patch,
     get_original_partition,
-    is_held,
-    is_patch_applied,
     is_paused,
-    merge_patches,
 )
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, list_resume_obstacles
 from zktui.operations.rollout.progress import RolloutProgress
+from zktui.operations.rollout.result import (
+    ABORT_STATUSES,
+    AbortCause,
+    RolloutAbortedError,
+    RolloutResult,
+    RolloutStatus,
+)
 from zktui.operations.rollout.snapshot import POLL_INTERVAL, RolloutClients, RolloutSnapshot, take_snapshot
 from zktui.operations.rollout.takeover import (
     ChangeOutcome,
     Takeover,
-    TemplateChange,
-    partition_lost_reason,
     watch_restarts,
 )
-from zktui.operations.summary import ObstacleCode, ProgressEvent, ProgressKind
+from zktui.operations.rollout.target import RolloutTarget
+from zktui.operations.summary import ProgressEvent, ProgressKind
 from zktui.util.structs import replace
 from zktui.util.text import format_count, format_duration, join_names
 
-STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")
 MEMBER_TIMEOUT = 300.0
 """Seconds for one member to be deleted and rejoin, and for the ensemble to become ready for the next."""
-
-
-class RolloutStatus(enum.StrEnum):
-    DONE = "done"
-    STOPPED = "stopped"
-    """Stopped on request, with the remaining members held, or taken over by another client."""
-    BLOCKED = "blocked"
-    """A gate stayed closed, or a member did not rejoin. The members that were not replaced yet stay held."""
-    FAILED = "failed"
-
-
-class AbortCause(enum.Enum):
-    """The reason why a rollout did not complete."""
-
-    REQUESTED = enum.auto()
-    LEASE = enum.auto()
-    """The Lease could not be acquired, or was lost."""
-    READ_FAILED = enum.auto()
-    TIMEOUT = enum.auto()
-    """A gate stayed closed, or the controller did not act."""
-    NOT_REJOINED = enum.auto()
-    UNACKNOWLEDGED = enum.auto()
-    DATA_LOSS = enum.auto()
-    EVICTION_REJECTED = enum.auto()
-    PATCH_REJECTED = enum.auto()
-    OUTCOME_UNKNOWN = enum.auto()
-    """The reply to a patch was lost, and the StatefulSet does not show that it was applied."""
-    PARTITION_CHANGED = enum.auto()
-    """Another client changed the partition, the strategy or the template."""
-    RECREATED = enum.auto()
-
-
-ABORT_STATUSES = {
-    AbortCause.REQUESTED: RolloutStatus.STOPPED,
-    AbortCause.PARTITION_CHANGED: RolloutStatus.STOPPED,
-    AbortCause.LEASE: RolloutStatus.BLOCKED,
-    AbortCause.TIMEOUT: RolloutStatus.BLOCKED,
-    AbortCause.NOT_REJOINED: RolloutStatus.BLOCKED,
-    AbortCause.UNACKNOWLEDGED: RolloutStatus.BLOCKED,
-    AbortCause.EVICTION_REJECTED: RolloutStatus.BLOCKED,
-    AbortCause.READ_FAILED: RolloutStatus.FAILED,
-    AbortCause.DATA_LOSS: RolloutStatus.FAILED,
-    AbortCause.PATCH_REJECTED: RolloutStatus.FAILED,
-    AbortCause.OUTCOME_UNKNOWN: RolloutStatus.FAILED,
-    AbortCause.RECREATED: RolloutStatus.FAILED,
-}
-
-
-class RolloutResult(Struct, frozen=True):
-    """The result of a rollout. The statistics come from polls about one second apart."""
-
-    status: RolloutStatus
-    message: str
-    seconds: float
-    replaced: tuple[str, ...] = ()
-    outdated: tuple[str, ...] = ()
-    """The members that still run the old template."""
-    elections: int = 0
-    min_serving: int | None = None
-    """The fewest voters that were known to be serving in any poll, or None if no poll was complete."""
-    forbidden: bool = False
-    min_serving_uncertain: bool = False
-    """Whether the minimum occurred only while running members were unreachable, so that more may have been serving."""
-    rollback: bool = False
-    """Whether the update restored an earlier template, so that an undo would bring back the rejected one."""
-    cause: AbortCause | None = None
-    """None if the rollout is complete."""
-    manager: str = ""
-    """The operator or GitOps controller that manages the StatefulSet."""
-    takeover: Takeover | None = None
-    changed: bool = True
-    """False if the rollout ended before it changed the StatefulSet."""
-    paused: bool = False
-    """Whether zktui's partition was left in place."""
-    waivers: Waivers = NO_WAIVERS
-    """The exceptions that a resume or an undo needs in the state in which the rollout ended."""
-    sessions: SessionCount | None = None
-    """None if the rollout ended before it changed the StatefulSet."""
-
-
-class _RolloutAbortedError(Exception):
-    def __init__(self, cause: AbortCause, message: str, *, forbidden: bool = False) -> None:
-        super().__init__(message)
-        self.cause = cause
-        self.forbidden = forbidden
 
 
 @dataclass
@@ -180,6 +85,12 @@ class _Attempt:
     status: str = ""
     """The condition that the attempt is waiting for."""
     topic: str = ""
+
+    def start_over(self, pod: PodKey) -> None:
+        self.pod = pod
+        self.partition = None
+        self.may_evict = True
+        self.watermark = None
 
 
 class RollingUpdate:
@@ -204,39 +115,26 @@ class RollingUpdate:
         serve before the next is replaced. Pass `lease` if it is already held. Once `should_stop` returns True, the
         update ends after the step in progress. `rollback` marks an update to an earlier template.
         """
-        self._ensemble = ensemble
         self._clients = clients
         self._on_progress = on_progress
         self._timeout = timeout
-        self._dwell_override = dwell
         self._waivers = waivers
         self._rollback = rollback
         self._monitor = create_monitor(clients, ensemble)
         self._should_stop = should_stop
         self._lease = lease or create_lease_lock(clients, ensemble, self._emit)
-        self._lease_valid = False
-        """Whether the Lease was renewed for the last snapshot, so that a change may be based on it."""
-        self._partition: int | None = None
-        self._document: Document = {}
-        """The StatefulSet as the server last returned it, including in replies to patches."""
-        self._change: TemplateChange | None = None
-        """None until the StatefulSet has been changed."""
+        self._gates = MemberGates(self._monitor, self._lease, dwell=dwell, waivers=waivers, rollback=rollback)
+        self._target = RolloutTarget(ensemble, clients.objects)
         self._takeover: Takeover | None = None
         self._sessions = SessionCounter(clients.members, clients.clock, clients.logs, ensemble)
         self._progress = RolloutProgress(self._emit, self._sessions)
         self._replaced: list[str] = []
         self._moved: set[str] = set()
         """Names of the pods that were deleted, including those that a repair recreated at an older revision."""
-        self._evicted: set[str] = set()
-        """UIDs of the pods for which an eviction was sent."""
         self._min_ordinal = 0
         """The lowest ordinal to replace. The StatefulSet's own partition keeps those below it."""
 
-    @property
-    def _stabilization_seconds(self) -> float:
-        return self._monitor.ensemble.stabilization_period if self._dwell_override is None else self._dwell_override
-
-    async def run(self, change: Document | None, applied: ApplyResult | None = None) -> RolloutResult:
+    async def run(self, change: Unstructured | None, applied: ApplyResult | None = None) -> RolloutResult:
         """Apply a strategic merge patch to the StatefulSet and roll it out. With None, continue the open update.
 
         `applied` is the result of a deploy that has just held the update and changed the template. The caller must
@@ -245,17 +143,24 @@ class RollingUpdate:
         started_at = self._clients.clock.now()
         try:
             message = await self._run_with_lease(change or {}, applied)
-            status, cause, forbidden = RolloutStatus.DONE, None, False
-        except _RolloutAbortedError as aborted:
-            message, cause, forbidden = str(aborted), aborted.cause, aborted.forbidden
+            status = RolloutStatus.DONE
+            cause = None
+            forbidden = False
+        except RolloutAbortedError as aborted:
+            message = str(aborted)
+            cause = aborted.cause
+            forbidden = aborted.forbidden
             status = ABORT_STATUSES[cause]
             if status is RolloutStatus.BLOCKED:
                 message = self._monitor.add_causes(message)
+
         last = self._progress.latest_read
-        outdated = tuple(m.pod.name for m in last.members if last.is_outdated(m)) if last is not None else ()
+        outdated: tuple[str, ...] = ()
+        if last is not None:
+            outdated = tuple(member.pod.name for member in last.members if last.is_outdated(member))
         seconds = self._clients.clock.now() - started_at
         min_serving, uncertain = self._progress.min_serving or (None, False)
-        changed = self._change is not None or applied is not None
+        changed = self._target.change is not None or applied is not None
         return RolloutResult(
             status=status,
             message=message,
@@ -268,29 +173,30 @@ class RollingUpdate:
             min_serving_uncertain=uncertain,
             rollback=self._rollback,
             cause=cause,
-            manager=str(find_manager(self._document) or ""),
+            manager=str(find_manager(self._target.document) or ""),
             takeover=self._takeover,
             changed=changed,
-            paused=is_paused(self._document),
+            paused=is_paused(self._target.document),
             waivers=replace(self._waivers, overridden=list_resume_obstacles(last)),
             sessions=self._progress.count_sessions() if changed else None,
         )
 
-    async def _run_with_lease(self, change: Document, applied: ApplyResult | None) -> str:
+    async def _run_with_lease(self, change: Unstructured, applied: ApplyResult | None) -> str:
         """Run the update, holding the Lease from before the first change until after the last."""
         try:
             await self._lease.acquire()
         except RunStartError as error:
             denied = isinstance(error, LeaseDeniedError)
             message = f"{error.message} Nothing was changed"
-            raise _RolloutAbortedError(AbortCause.LEASE, message, forbidden=denied) from error
+            raise RolloutAbortedError(AbortCause.LEASE, message, forbidden=denied) from error
+
         try:
             if self._should_stop():
-                raise _RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested. Nothing was changed")
+                raise RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested. Nothing was changed")
             async with self._monitor.reporting_causes(self._emit):
                 try:
                     return await self._roll_out(change, applied)
-                except _RolloutAbortedError as aborted:
+                except RolloutAbortedError as aborted:
                     if aborted.cause is AbortCause.PARTITION_CHANGED:
                         await self._watch_takeover(str(aborted))
                     raise
@@ -298,34 +204,20 @@ class RollingUpdate:
             await self._sessions.close()
             await self._lease.release()
 
-    async def _roll_out(self, change: Document, applied: ApplyResult | None) -> str:
-        ensemble, clients = self._ensemble, self._clients
+    async def _roll_out(self, change: Unstructured, applied: ApplyResult | None) -> str:
         await self._poll()  # Without the pods and the epoch from before the change, an immediate restart is missed.
-        reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-        if not isinstance(reply, Success):
-            message = f"Cannot read StatefulSet {ensemble.name}: {failure_reason(reply)}. It was not changed"
-            raise _RolloutAbortedError(AbortCause.READ_FAILED, message)
-        self._document = reply.value
-        on_delete = get_text(reply.value, "spec", "updateStrategy", "type") == "OnDelete"
-        original_partition = get_original_partition(reply.value)
-        if on_delete:
-            if change:
-                await self._patch(change)
-        else:
-            if applied is None or not is_held(applied.before or {}):
-                await self._patch(merge_patches(change, build_hold_patch(reply.value)))
-            self._partition = get_replicas(reply.value)
-        before, after = (applied.before, applied.after) if applied is not None else (None, None)
-        is_superseded = (get_int(after, "metadata", "generation") or self._generation) < self._generation
-        self._change = TemplateChange(before or reply.value, after if after and is_superseded else self._document)
-        snapshot = await self._wait_until("the StatefulSet controller to observe the change", self._is_current)
-        self._min_ordinal = snapshot.statefulset.first_ordinal + (0 if on_delete else original_partition)
+        original = await self._target.begin(change, applied)
+        on_delete = self._target.partition is None
+
+        snapshot = await self._wait_until("the StatefulSet controller to observe the change", self._target.is_current)
+        self._min_ordinal = snapshot.statefulset.first_ordinal + (0 if on_delete else get_original_partition(original))
         if outdated := list_outdated(snapshot, self._min_ordinal):
             self._emit(describe_order(snapshot, outdated, rollback=self._rollback), kind=ProgressKind.DETAIL)
         while await self._replace_next():
             pass
+
         if not on_delete:
-            await self._patch(build_release_patch(self._document))
+            await self._target.patch(build_release_patch(self._target.document))
         updated = format_count(len(self._replaced), "member")
         return f"Updated {updated}." if self._replaced else "No member needed a restart."
 
@@ -335,7 +227,8 @@ class RollingUpdate:
         Until a pod is really deleted, the choice and the gates are evaluated again at each poll. When a gate closes,
         the update is held again.
         """
-        started_at, attempt = self._clients.clock.now(), _Attempt()
+        started_at = self._clients.clock.now()
+        attempt = _Attempt()
         storage_max_age = 0.0
         await self._sessions.read_now()  # A member's count dies with it. This is also the last read of the rollout.
         while True:
@@ -346,24 +239,26 @@ class RollingUpdate:
                 self._moved.add(attempt.pod.name)
                 await self._wait_for_rejoin(attempt.pod, attempt.watermark)
                 return True
-            if self._is_current(snapshot) and not list_outdated(snapshot, self._min_ordinal):
+            if self._target.is_current(snapshot) and not list_outdated(snapshot, self._min_ordinal):
                 return False
-            timeout = self._timeout + self._stabilization_seconds + snapshot.statefulset.min_ready_seconds
+
+            timeout = self._timeout + self._gates.stabilization_seconds + snapshot.statefulset.min_ready_seconds
             if self._should_stop() or self._clients.clock.now() - started_at > timeout:
                 await self._hold_again(attempt)
                 if self._should_stop():
-                    raise _RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested")
+                    raise RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested")
                 message = f"Timed out after {format_duration(timeout)}. {attempt.status}"
-                raise _RolloutAbortedError(AbortCause.TIMEOUT, message)
-            if attempt.pod is None or attempt.pod.uid not in self._evicted:
+                raise RolloutAbortedError(AbortCause.TIMEOUT, message)
+
+            if attempt.pod is None or attempt.pod.uid not in self._gates.evicted:
                 await self._advance(snapshot, attempt)
             self._emit(attempt.status, kind=ProgressKind.WAIT)
             await self._clients.clock.sleep(POLL_INTERVAL)
 
     async def _hold_again(self, attempt: _Attempt) -> None:
         """Take back the release of a pod that still runs, so that the controller cannot delete it later, ungated."""
-        if attempt.pod is not None and attempt.partition is not None and attempt.partition == self._partition:
-            await self._set_partition(attempt.partition + 1)
+        if attempt.pod is not None and attempt.partition is not None and attempt.partition == self._target.partition:
+            await self._target.set_partition(attempt.partition + 1)
             self._progress.released.discard(attempt.pod.uid)
 
     async def _release_again(self, snapshot: RolloutSnapshot, attempt: _Attempt) -> None:
@@ -371,54 +266,66 @@ class RollingUpdate:
 
         Otherwise the pod would be recreated with the old template, and restarted twice.
         """
-        if attempt.pod is None or attempt.partition is None or attempt.partition == self._partition:
+        if attempt.pod is None or attempt.partition is None or attempt.partition == self._target.partition:
             return
         member = snapshot.find_member(attempt.pod.name)
         if member is None or member.pod.is_terminating or not snapshot.is_outdated(member):
-            await self._set_partition(attempt.partition)
+            await self._target.set_partition(attempt.partition)
 
     async def _advance(self, snapshot: RolloutSnapshot, attempt: _Attempt) -> None:
         """Act on one poll: release or evict the next member if its gates are open, and hold the update if not."""
         member = self._choose_next(snapshot)
-        gate = self._find_closed_gate(snapshot, member) if member is not None else None
+        gate = self._gates.find_closed_gate(snapshot, member) if member is not None else None
         if member is None or member.pod.key != attempt.pod or gate is not None:
             await self._hold_again(attempt)
+
         if member is not None and gate is not None:
-            remedy = f" ({gate.remedy})" if gate.remedy else ""
-            message = f"{member.pod.name} is waiting for check '{gate.name.label}': {gate.evidence}{remedy}"
-            topic = f"{member.pod.name} {gate.name} {gate.status}"
-            kind = ProgressKind.STEP if gate.status is GateStatus.BLOCKED else ProgressKind.DETAIL
-            self._report_waiting(attempt, message, member.pod.name, topic=topic, kind=kind)
-        elif member is not None and self._is_current(snapshot):
+            self._report_closed_gate(attempt, member.pod.name, gate)
+        elif member is not None and self._target.is_current(snapshot):
             await self._release_member(snapshot, member, attempt)
         else:
             attempt.status = snapshot.error or "The StatefulSet controller has not observed the change"
 
+    def _report_closed_gate(self, attempt: _Attempt, member: str, gate: Gate) -> None:
+        remedy = f" ({gate.remedy})" if gate.remedy else ""
+        message = f"{member} is waiting for check '{gate.name.label}': {gate.evidence}{remedy}"
+        topic = f"{member} {gate.name} {gate.status}"
+        kind = ProgressKind.STEP if gate.status is GateStatus.BLOCKED else ProgressKind.DETAIL
+        self._report_waiting(attempt, message, member, topic=topic, kind=kind)
+
     async def _release_member(self, snapshot: RolloutSnapshot, member: Member, attempt: _Attempt) -> None:
         """Release or evict a member that has just passed the gates."""
-        pod, sts = member.pod, snapshot.statefulset
+        pod = member.pod
+        sts = snapshot.statefulset
         self._sessions.start_reads()
-        on_delete = self._partition is None
+        on_delete = self._target.partition is None
         repair = not on_delete and member is not list_outdated(snapshot, self._min_ordinal)[0]
+
         if attempt.pod != pod.key:
-            attempt.pod, attempt.partition, attempt.may_evict, attempt.watermark = pod.key, None, True, None
+            attempt.start_over(pod.key)
             note = f" first, at revision {sts.current_revision}, because it is down" if repair else ""
             self._emit(f"Restarting {pod.name}{note}{describe_budget(snapshot.cluster_snapshot, pod)}", pod.name)
         if is_only_copy(snapshot.cluster_snapshot, snapshot.ensemble, pod):
             attempt.watermark = take_watermark(member.report, attempt.watermark)
+
         if attempt.may_evict:
             attempt.status = f"Pod {pod.name} was not deleted yet"
-        if not (on_delete or repair or attempt.partition == self._partition):
+        is_released = attempt.partition == self._target.partition
+        if not (on_delete or repair or is_released):
             attempt.partition = parse_ordinal(pod.name) - sts.first_ordinal
             self._progress.released.add(pod.uid)
-            await self._set_partition(attempt.partition)
+            await self._target.set_partition(attempt.partition)
             return
+
         # Under OrderedReady the controller waits for an unready pod, even for the one that it has to replace.
         stuck = sts.pod_management == "OrderedReady" and not pod.ready
         if on_delete or repair or stuck:
             if attempt.may_evict and not pod.is_terminating:
                 await self._evict(pod, attempt)
-        elif unready := [m.pod.name for m in snapshot.members if m is not member and not m.pod.ready]:
+            return
+
+        unready = [other.pod.name for other in snapshot.members if other is not member and not other.pod.ready]
+        if unready:
             message = f"The StatefulSet controller will not replace {pod.name}. Not Ready: {join_names(unready)}"
             self._report_waiting(attempt, message, pod.name, topic=message)
 
@@ -427,84 +334,36 @@ class RollingUpdate:
         outdated = list_outdated(snapshot, self._min_ordinal)
         if not outdated:
             return None
-        if self._partition is None:
-            return snapshot.find_member(plan_order(snapshot, outdated, on_delete=True)[0][0])
+        if self._target.partition is None:
+            order = plan_order(snapshot, outdated, on_delete=True)
+            return snapshot.find_member(order.names[0])
         highest, *lower = outdated
         untried = [member for member in lower if member.pod.name not in self._moved]
         return find_member_to_repair(snapshot, untried, rollback=self._rollback) or highest
-
-    def _find_closed_gate(self, snapshot: RolloutSnapshot, member: Member) -> Gate | None:
-        """Return the first gate that keeps this member from being replaced now.
-
-        Raises `_RolloutAbortedError` at a data-loss stop that was not acknowledged.
-        """
-        pod, waivers = member.pod, self._waivers
-        if not self._lease_valid:
-            return Gate(GateName.ALONE, GateStatus.WAITING, "cannot renew the Lease", snapshot.at)
-        accept_outage = any(obstacle.code is ObstacleCode.OUTAGE for obstacle in waivers.overridden)
-        acknowledged = waivers.acknowledged | RESTART_CODES if self._rollback else waivers.acknowledged
-        gates = self._monitor.evaluate_gates(
-            pod,
-            Options(
-                accept_outage=accept_outage,
-                spare=waivers.spare,
-                dwell=self._stabilization_seconds,
-                acknowledged=acknowledged,
-            ),
-            self._lease,
-            # A member that does not come up on the new template keeps that template from reaching healthy members.
-            moved=self._list_updated(snapshot) if snapshot.is_healthy(member) else (),
-            evicted=frozenset(self._evicted),
-            accepted_disruptions=frozenset(obstacle.subject for obstacle in waivers.overridden),
-        )
-        if closed := next((gate for gate in gates if not gate.is_open), None):
-            return closed
-        # The controller would wait for such a member, and then act on a decision as old as that wait.
-        if unavailable := describe_not_yet_available(snapshot.statefulset, [m.pod for m in snapshot.members], pod.uid):
-            return Gate(GateName.NO_ROLLOUT, GateStatus.WAITING, unavailable, snapshot.at)
-        try:
-            findings = check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, (pod,))
-            require_acknowledged(findings, waivers.acknowledged)
-        except UnacknowledgedFindingError as error:
-            raise _RolloutAbortedError(
-                AbortCause.UNACKNOWLEDGED, f"{error.message} {error.hint}".rstrip(".")
-            ) from error
-        return None
-
-    def _list_updated(self, snapshot: RolloutSnapshot) -> tuple[MovedMember, ...]:
-        """Return the members that have the new template, in the form that the settled gate takes."""
-        pods = [m.pod for m in snapshot.members if not snapshot.is_outdated(m)]
-        steps = {True: PodStep.REJOINED, False: PodStep.SCHEDULED}
-        return tuple(
-            MovedMember(p.name, snapshot.ensemble.key.uid, steps[self._monitor.has_rejoined(p)], p.uid) for p in pods
-        )
-
-    async def _set_partition(self, partition: int) -> None:
-        self._partition = partition
-        await self._patch(build_partition_patch(partition))
 
     async def _evict(self, pod: Pod, attempt: _Attempt) -> None:
         """Send one eviction. It is not repeated if its reply is lost, because the next polls show the outcome."""
         reply = await self._clients.cluster.evict(pod.key)
         if not isinstance(reply, Rejection) or reply.is_not_found:
-            self._evicted.add(pod.uid)
+            self._gates.evicted.add(pod.uid)
             self._progress.released.add(pod.uid)
             if isinstance(reply, NoResponse):
                 self._report_waiting(attempt, f"Eviction of {pod.name} has an unknown outcome: {reply.error}", pod.name)
             return
+
         delete_command = command_hints.format_kubectl("delete", "pod", pod.name, namespace=pod.namespace)
-        hint = "" if self._partition is None else f". To delete the pod manually: {delete_command}"
+        hint = "" if self._target.partition is None else f". To delete the pod manually: {delete_command}"
         rejection = reply.message.rstrip(".") + hint
         if reply.code == 429:
             self._report_waiting(attempt, f"Eviction of {pod.name} refused, retrying: {rejection}", pod.name)
             await self._clients.clock.sleep(max(0.0, (reply.retry_after or 0.0) - POLL_INTERVAL))
-        elif reply.is_forbidden and self._partition is not None:
+        elif reply.is_forbidden and self._target.partition is not None:
             # A RollingUpdate does not require permission to evict.
             attempt.may_evict = False
             self._report_waiting(attempt, f"Eviction of {pod.name} refused: {rejection}", pod.name)
         else:
             message = f"Eviction of {pod.name} refused: {rejection}"
-            raise _RolloutAbortedError(AbortCause.EVICTION_REJECTED, message, forbidden=reply.is_forbidden)
+            raise RolloutAbortedError(AbortCause.EVICTION_REJECTED, message, forbidden=reply.is_forbidden)
 
     def _report_waiting(
         self, attempt: _Attempt, status: str, member: str, *, topic: str = "", kind: ProgressKind = ProgressKind.STEP
@@ -512,40 +371,52 @@ class RollingUpdate:
         """Record what the attempt waits for, and emit it unless the last line had the same `topic`."""
         if not topic or topic != attempt.topic:
             self._emit(status, member, kind)
-        attempt.status, attempt.topic = status, topic
+        attempt.status = status
+        attempt.topic = topic
 
     async def _wait_for_rejoin(self, old: PodKey, watermark: Watermark | None) -> None:
         """Wait until the pod's successor passes the rejoin check, and the controller counts it as available."""
-        name, started_at = old.name, self._clients.clock.now()
+        name = old.name
+        started_at = self._clients.clock.now()
         while True:
             snapshot = await self._poll()
             member = snapshot.find_member(name)
-            pod = member.pod if member is not None and member.pod.uid != old.uid else None
-            if member is not None and pod and watermark is not None and (current := take_watermark(member.report)):
-                self._check_data(old, compare_watermarks(watermark, current))
-                watermark = None
-            unavailable = find_pods_not_yet_available(snapshot.statefulset, [m.pod for m in snapshot.members])
-            if (
-                member is not None
-                and pod
-                and self._monitor.has_rejoined(pod, self._stabilization_seconds)
-                and pod not in unavailable
-            ):
-                if not snapshot.is_outdated(member):
-                    self._replaced.append(name)
-                text = f"{name} rejoined, in sync ({format_duration(self._clients.clock.now() - started_at)})"
-                self._emit(text + describe_budget(snapshot.cluster_snapshot, pod), name)
-                return
+            successor = member if member is not None and member.pod.uid != old.uid else None
+
+            if successor is not None:
+                if watermark is not None and (current := take_watermark(successor.report)):
+                    self._check_data(old, compare_watermarks(watermark, current))
+                    watermark = None
+                if self._gates.is_stable(snapshot, successor.pod):
+                    self._record_rejoin(snapshot, successor, started_at)
+                    return
+
             timeout = self._timeout
-            if pod is not None and self._monitor.has_rejoined(pod):
-                timeout += self._stabilization_seconds + snapshot.statefulset.min_ready_seconds
-            missing = "the replacement pod was not created" if member is None else "its old pod is terminating"
-            state = snapshot.error or (missing if pod is None else self._monitor.describe_absence(pod))
+            if successor is not None and self._monitor.has_rejoined(successor.pod):
+                timeout += self._gates.stabilization_seconds + snapshot.statefulset.min_ready_seconds
+            state = self._describe_rejoin_state(snapshot, old)
             if self._clients.clock.now() - started_at > timeout:
                 message = f"{name} did not rejoin within {format_duration(timeout)}: {state}"
-                raise _RolloutAbortedError(AbortCause.NOT_REJOINED, message)
+                raise RolloutAbortedError(AbortCause.NOT_REJOINED, message)
             self._emit(f"Waiting for {name} to rejoin: {state}", name, ProgressKind.WAIT)
             await self._sleep_or_stop()
+
+    def _record_rejoin(self, snapshot: RolloutSnapshot, member: Member, started_at: float) -> None:
+        name = member.pod.name
+        if not snapshot.is_outdated(member):
+            self._replaced.append(name)
+        text = f"{name} rejoined, in sync ({format_duration(self._clients.clock.now() - started_at)})"
+        self._emit(text + describe_budget(snapshot.cluster_snapshot, member.pod), name)
+
+    def _describe_rejoin_state(self, snapshot: RolloutSnapshot, old: PodKey) -> str:
+        if snapshot.error:
+            return snapshot.error
+        member = snapshot.find_member(old.name)
+        if member is None:
+            return "the replacement pod was not created"
+        if member.pod.uid == old.uid:
+            return "its old pod is terminating"
+        return self._monitor.describe_absence(member.pod)
 
     def _check_data(self, pod: PodKey, check: DataCheck) -> None:
         """Report any loss from the only copy of the data. Aborts the rollout unless that loss was acknowledged."""
@@ -553,7 +424,7 @@ class RollingUpdate:
             self._emit(f"Warning: {pod.name} may have lost data: {check.warning}.", pod.name)
         if check.loss and format_data_loss_code(pod) not in self._waivers.acknowledged:
             message = f"{pod.name} has lost data: {check.loss}. Restore it from a backup"
-            raise _RolloutAbortedError(AbortCause.DATA_LOSS, message)
+            raise RolloutAbortedError(AbortCause.DATA_LOSS, message)
         if check.loss:
             self._emit(f"{pod.name} has lost data, as acknowledged: {check.loss}.", pod.name)
 
@@ -563,27 +434,24 @@ class RollingUpdate:
             if self._clients.clock.now() > deadline:
                 detail = f" ({snapshot.error})" if snapshot.error else ""
                 message = f"Timed out after {format_duration(self._timeout)} waiting for {description}{detail}"
-                raise _RolloutAbortedError(AbortCause.TIMEOUT, message)
+                raise RolloutAbortedError(AbortCause.TIMEOUT, message)
             self._emit(f"Waiting for {description}", kind=ProgressKind.WAIT)
             await self._sleep_or_stop()
         return snapshot
 
     async def _sleep_or_stop(self) -> None:
         if self._should_stop():
-            raise _RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested")
+            raise RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested")
         await self._clients.clock.sleep(POLL_INTERVAL)
 
     async def _poll(self, storage_max_age: float | None = None) -> RolloutSnapshot:
         """Renew the Lease, read a snapshot, and report the changes since the previous one."""
-        try:
-            self._lease_valid = await self._lease.renew()
-        except RunStartError as error:
-            raise _RolloutAbortedError(AbortCause.LEASE, error.message.rstrip(".")) from error
+        await self._gates.renew_lease()
         snapshot = await self._observe(storage_max_age)
         if snapshot.recreated:
-            raise _RolloutAbortedError(AbortCause.RECREATED, snapshot.error)
-        if reason := await self._takeover_reason(snapshot):
-            raise _RolloutAbortedError(AbortCause.PARTITION_CHANGED, reason)
+            raise RolloutAbortedError(AbortCause.RECREATED, snapshot.error)
+        if reason := await self._target.takeover_reason(snapshot):
+            raise RolloutAbortedError(AbortCause.PARTITION_CHANGED, reason)
         return snapshot
 
     async def _observe(self, storage_max_age: float | None = None) -> RolloutSnapshot:
@@ -591,49 +459,10 @@ class RollingUpdate:
         self._progress.record(snapshot, self._clients.clock.now())
         return snapshot
 
-    @property
-    def _generation(self) -> int:
-        return get_int(self._document, "metadata", "generation") or 0
-
-    def _is_current(self, snapshot: RolloutSnapshot) -> bool:
-        """Return whether the read shows the spec that zktui knows, and the controller has observed that spec.
-
-        Only such a read shows which pods are outdated, and so whether the partition may be released.
-        """
-        sts = snapshot.statefulset
-        return not snapshot.failed and sts.generation == self._generation and is_spec_observed(sts)
-
-    async def _refresh_document(self) -> bool:
-        """Read the StatefulSet again, and return whether that succeeded."""
-        reply = await self._clients.objects.read(STATEFULSETS, self._ensemble.namespace, self._ensemble.name)
-        if isinstance(reply, Success) and get_text(reply.value, "metadata", "uid") == self._ensemble.statefulset.uid:
-            self._document = reply.value
-            return True
-        return False
-
-    async def _takeover_reason(self, snapshot: RolloutSnapshot) -> str:
-        """Return what another client has changed under the rollout, or ""."""
-        sts, change = snapshot.statefulset, self._change
-        if change is None or snapshot.failed or sts.generation < self._generation:
-            return ""
-        if reason := partition_lost_reason(sts, self._partition):
-            return reason
-        if sts.generation > self._generation:
-            await self._refresh_document()
-        if change.is_intact(self._document):
-            return ""
-        # While no member is released, an addition to the template restarts nothing, and can be rolled out too.
-        is_all_held = self._partition is None or self._partition >= sts.replicas
-        if is_all_held and not self._is_current(snapshot):
-            return ""
-        if is_all_held and change.evaluate(self._document, sts.update_revision) is ChangeOutcome.KEPT:
-            self._change = replace(change, after=self._document)
-            return ""
-        return "Another client changed the pod template"
-
     async def _watch_takeover(self, reason: str) -> None:
         """Follow the members until the restarts end, and record what happened. The Lease keeps other runs out."""
-        progress, clock = self._progress, self._clients.clock
+        progress = self._progress
+        clock = self._clients.clock
 
         async def poll() -> RolloutSnapshot:
             with suppress(RunStartError):  # Watching needs no Lease.
@@ -641,11 +470,16 @@ class RollingUpdate:
             return await self._observe()
 
         self._warn(f"{reason}. zktui no longer controls this rollout, and only watches it")
-        finished = await watch_restarts(poll, progress, clock, self._warn, self._should_stop, self._timeout)
-        snapshot, outcome = progress.latest or await poll(), ChangeOutcome.UNKNOWN
-        if await self._refresh_document() and self._change is not None:
-            outcome = self._change.evaluate(self._document, snapshot.statefulset.update_revision)
-            await self._clean_up(snapshot)
+        finished = await watch_restarts(
+            poll, progress, clock, on_warning=self._warn, should_stop=self._should_stop, timeout=self._timeout
+        )
+
+        snapshot = progress.latest or await poll()
+        outcome = ChangeOutcome.UNKNOWN
+        if await self._target.refresh_document() and self._target.change is not None:
+            outcome = self._target.change.evaluate(self._target.document, snapshot.statefulset.update_revision)
+            await self._target.clean_up(snapshot, self._min_ordinal)
+
         restarted = tuple(pod.name for pod in progress.restarted)
         self._replaced = list(dict.fromkeys(restarted))
         self._takeover = Takeover(
@@ -658,45 +492,21 @@ class RollingUpdate:
             quorum=describe_quorum(snapshot),
         )
 
-    async def _clean_up(self, snapshot: RolloutSnapshot) -> None:
-        """Remove what is left of zktui's hold after a takeover, unless it still keeps an outdated member back."""
-        is_own = self._is_current(snapshot) and not partition_lost_reason(snapshot.statefulset, self._partition)
-        with suppress(_RolloutAbortedError):  # A resume removes it too.
-            if is_held(self._document) and not is_paused(self._document):
-                await self._patch(build_forget_patch(self._document))
-            elif is_held(self._document) and is_own and not list_outdated(snapshot, self._min_ordinal):
-                await self._patch(build_release_patch(self._document))
-
     def _emit(self, message: str, member: str = "", kind: ProgressKind = ProgressKind.STEP) -> None:
         self._on_progress(ProgressEvent(self._clients.clock.timestamp(), message, member, kind))
 
     def _warn(self, message: str) -> None:
         self._emit(f"Warning: {message}.", kind=ProgressKind.WARNING)
 
-    async def _patch(self, patch: Document) -> None:
-        """Patch the StatefulSet, with its UID as a precondition.
-
-        If the reply is lost, read the StatefulSet to see whether the patch was applied.
-        """
-        ensemble, client = self._ensemble, self._clients.objects
-        body = merge_patches(patch, {"metadata": {"uid": ensemble.statefulset.uid}})
-        reply = await client.patch(STATEFULSETS, ensemble.namespace, ensemble.name, body)
-        if isinstance(reply, Rejection):
-            unchanged_note = ". Nothing was changed" if self._partition is None else ""
-            message = f"The API server rejected the patch: {reply.message.rstrip('.')}{unchanged_note}"
-            raise _RolloutAbortedError(AbortCause.PATCH_REJECTED, message, forbidden=reply.is_forbidden)
-        if not isinstance(reply, Success):
-            read_reply = await client.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-            if not isinstance(read_reply, Success) or not is_patch_applied(patch, self._document, read_reply.value):
-                message = f"The patch may or may not have been applied: {reply.error}"
-                raise _RolloutAbortedError(AbortCause.OUTCOME_UNKNOWN, message)
-            reply = read_reply
-        self._document = reply.value
-
 
 def create_lease_lock(clients: RolloutClients, ensemble: Ensemble, on_progress: Callable[[str], object]) -> LeaseLock:
     """Return the Lease lock for one rolling update. `on_progress` receives the reason for any wait to acquire it."""
     holder = format_holder(clients.identity, OperationKind.ROLLOUT, generate_run_id(clients.clock.timestamp()))
     return LeaseLock(
-        clients.cluster, clients.clock, ensemble.namespace, holder, on_progress, clients.lease_observations
+        cluster=clients.cluster,
+        clock=clients.clock,
+        namespace=ensemble.namespace,
+        holder=holder,
+        on_progress=on_progress,
+        observations=clients.lease_observations,
     )

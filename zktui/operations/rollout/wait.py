@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from zktui.core.interfaces import ApiResource, Success
-from zktui.core.kube.unstructured import Document, get_objects, get_text
+from zktui.core.interfaces import Success
+from zktui.core.kube.api_resources import (
+    PODS,
+)
+from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.snapshot import POLL_INTERVAL, RolloutClients, RolloutSnapshot, take_snapshot
 from zktui.operations.summary import ProgressEvent, ProgressKind
 from zktui.util.text import format_count, join_names
-
-PODS = ApiResource("/api/v1", "pods")
 
 
 def is_ensemble_healthy(snapshot: RolloutSnapshot) -> bool:
@@ -36,32 +37,35 @@ async def wait_until_healthy(
 
     Each change of a member is reported as `kubectl get pods -w` would show it, with its role.
     """
+
+    def report(text: str, member: str = "", kind: ProgressKind = ProgressKind.STEP) -> None:
+        on_progress(ProgressEvent(clients.clock.timestamp(), text, member, kind))
+
     deadline = clients.clock.now() + timeout
     last_states: dict[str, str] = {}
     last_summary = ""
     monitor = create_monitor(clients, ensemble)
-    async with monitor.reporting_causes(lambda cause: on_progress(ProgressEvent(clients.clock.timestamp(), cause))):
+    async with monitor.reporting_causes(report):
         while True:
             snapshot = await take_snapshot(monitor, clients.clock)
             for member in snapshot.members:
                 state = describe_pod(member)
                 if last_states.get(member.pod.name) != state:
                     last_states[member.pod.name] = state
-                    line = f"{member.pod.name}  {state}"
-                    on_progress(ProgressEvent(clients.clock.timestamp(), line, member.pod.name, ProgressKind.DETAIL))
+                    report(f"{member.pod.name}  {state}", member.pod.name, ProgressKind.DETAIL)
+
             summary = describe_quorum(snapshot) if snapshot.quorum.voters else ""
             if summary and summary != last_summary:
-                on_progress(ProgressEvent(clients.clock.timestamp(), summary, kind=ProgressKind.DETAIL))
+                report(summary, kind=ProgressKind.DETAIL)
                 last_summary = summary
-            if (
-                (is_ensemble_healthy(snapshot) and monitor.have_all_rejoined())
-                or should_stop()
-                or clients.clock.now() > deadline
-            ):
+
+            is_done = is_ensemble_healthy(snapshot) and monitor.have_all_rejoined()
+            if is_done or should_stop() or clients.clock.now() > deadline:
                 return snapshot
-            waiting = (f"{m.pod.name} ({m.pod.status})" for m in snapshot.members if not snapshot.is_healthy(m))
-            text = f"Waiting for {join_names(waiting, 'the members')} to join"
-            on_progress(ProgressEvent(clients.clock.timestamp(), text, kind=ProgressKind.WAIT))
+
+            unhealthy = [member.pod for member in snapshot.members if not snapshot.is_healthy(member)]
+            waiting = [f"{pod.name} ({pod.status})" for pod in unhealthy]
+            report(f"Waiting for {join_names(waiting, 'the members')} to join", kind=ProgressKind.WAIT)
             await clients.clock.sleep(POLL_INTERVAL)
 
 
@@ -76,19 +80,24 @@ async def list_unready_reasons(snapshot: RolloutSnapshot, clients: RolloutClient
     """Return what each unhealthy member is waiting for, using the API server's message if there is one."""
     if snapshot.error and not snapshot.members:
         return (snapshot.error,)
+
     reasons: list[str] = []
     for member in snapshot.members:
         if not snapshot.is_healthy(member):
             reply = await clients.objects.read(PODS, member.pod.namespace, member.pod.name)
-            reason = pod_waiting_reason(reply.value) if isinstance(reply, Success) else ""
-            reasons.append(f"{member.pod.name}: {reason or member.report.error or member.pod.status}")
+            waiting_reason = pod_waiting_reason(reply.value) if isinstance(reply, Success) else ""
+            reason = waiting_reason or member.report.error or member.pod.status
+            reasons.append(f"{member.pod.name}: {reason}")
+
     missing = snapshot.statefulset.replicas - len(snapshot.members)
     if missing > 0:
         reasons.append(f"{format_count(missing, 'pod')} of {snapshot.statefulset.replicas} not created yet")
-    return tuple(reasons) or (snapshot.quorum.reason or snapshot.error or "Not all voters are up",)
+    if not reasons:
+        reasons.append(snapshot.quorum.reason or snapshot.error or "Not all voters are up")
+    return tuple(reasons)
 
 
-def pod_waiting_reason(pod: Document) -> str:
+def pod_waiting_reason(pod: Unstructured) -> str:
     """Return why a pod is not running according to its status, such as a scheduling failure, image error or crash."""
     for condition in get_objects(pod, "status", "conditions"):
         if get_text(condition, "type") == "PodScheduled" and get_text(condition, "status") == "False":

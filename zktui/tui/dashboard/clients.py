@@ -36,7 +36,7 @@ class ClientsPane(ListPane):
         self._session = session
         self._load_history = history
         self._meter: ClientMeter | None = None
-        """None unless its last reading is recent enough to begin the next interval."""
+        """The meter, if its last reading is recent enough to begin the next interval."""
         self._pods = ClientPods(session.cluster)
         self._reading = ClientReading(None, {}, {})
         self._read_timestamp = 0.0
@@ -105,10 +105,12 @@ class ClientsPane(ListPane):
         return [client.address for client in clients[max(0, first) : max(0, end)]]
 
     async def _look_up_pods(self) -> None:
-        for address in self._list_visible_addresses():
-            await self._pods.look_up(address)
-            self._paint()
-        self._is_looking_up = False
+        try:
+            for address in self._list_visible_addresses():
+                await self._pods.look_up(address)
+                self._paint()
+        finally:
+            self._is_looking_up = False
 
     def _paint(self) -> None:
         clients = self._list_clients()

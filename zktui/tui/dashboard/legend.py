@@ -35,15 +35,18 @@ def build_legend(
             entries.append(Content.assemble((label, f"bold {color}"), (f" {text}".rstrip(), Tone.DIM.value)))
         return _GAP.join(entries)
 
-    candidates = map(list_members, (3, 2, 1))
-    members = next((line for line in candidates if line.cell_length <= room), None) or list_members(0)
+    members = Content()
+    for fact_count in (3, 2, 1, 0):
+        members = list_members(fact_count)
+        if members.cell_length <= room:
+            break
     return members.pad_right(max(0, room - members.cell_length)) + _GAP + signs
 
 
-def _list_facts(view: ClusterView, ensemble: EnsembleView, member: Member) -> list[str]:
+def _list_facts(view: ClusterView, ensemble_view: EnsembleView, member: Member) -> list[str]:
     pod = member.pod
     facts = [member.role.label]
-    started = pod.get_start_time(ensemble.ensemble.get_owner_group(pod).container)
+    started = pod.get_start_time(ensemble_view.ensemble.get_owner_group(pod).container)
     if started is not None:
         facts.append(f"up {format_age(view.timestamp - started)}")
     if pod.restarts:

@@ -11,13 +11,21 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from zktui.core import command_hints
+from zktui.core.advice import command_hints
+from zktui.core.advice.crowding import SPREAD_ACTION
 from zktui.core.cache.view import ClusterView, EnsembleView
-from zktui.core.crowding import SPREAD_ACTION
-from zktui.core.interfaces import ApiResource, DynamicClient, Rejection, Reply, Success
+from zktui.core.interfaces import DynamicClient, Rejection, Reply, Success
+from zktui.core.kube.api_resources import (
+    BUDGETS,
+    EVENTS,
+    NODES,
+    PODS,
+    ApiResource,
+)
+from zktui.core.kube.events import NODE_EVENTS_NAMESPACE, ObservedEvent, decode_event
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import find_pod_budgets
-from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_bool, get_objects, get_text
 from zktui.core.load.model import NO_LOAD
 from zktui.core.load.monitor import LoadMonitor
 from zktui.core.zookeeper.metrics import ServerMetrics
@@ -38,16 +46,13 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import Pane
 
-NODES_RESOURCE = ApiResource("/api/v1", "nodes", namespaced=False)
 RESOURCE_BY_TYPE = {
-    Pod: ApiResource("/api/v1", "pods"),
-    Node: NODES_RESOURCE,
-    DisruptionBudget: ApiResource("/apis/policy/v1", "poddisruptionbudgets"),
+    Pod: PODS,
+    Node: NODES,
+    DisruptionBudget: BUDGETS,
 }
 MAX_OWNER_DEPTH = 4
 """The number of owner references that are followed upward from a pod."""
-EVENTS_RESOURCE = ApiResource("/api/v1", "events")
-NODE_EVENTS_NAMESPACE = "default"
 
 
 class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
@@ -85,8 +90,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self._resource_version = ""
         """The object's resource version in the newest view. A change triggers a new read."""
         self._show_yaml = False
-        self._document: Document | None = None
-        self._raw_node: Document | None = None
+        self._document: Unstructured | None = None
+        self._raw_node: Unstructured | None = None
         """The unsanitized document of a node, whose managed fields show who changed what."""
         self._description_rows: list[PageRow] = []
         self._page = Page()
@@ -109,7 +114,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         cached = [*view.pods, *view.nodes, *view.budgets]
         version = next((obj.resource_version for obj in cached if obj.uid == self._subject.uid), "")
         if version != self._resource_version:
-            previous, self._resource_version = self._resource_version, version
+            previous = self._resource_version
+            self._resource_version = version
             if previous:
                 self.action_reload()
 
@@ -126,8 +132,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
 
     async def _read_metrics(self) -> None:
         if (found := self._find_member(self._painter.view)) is not None:
-            ensemble, member = found
-            self._metrics = await self._session.members.read_counters(ensemble.ensemble, member.pod)
+            ensemble_view, member = found
+            self._metrics = await self._session.members.read_counters(ensemble_view.ensemble, member.pod)
             self._show_description(self._painter.view)
 
     def _show_description(self, view: ClusterView) -> None:
@@ -138,48 +144,59 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             ensemble, member = found
             history = self._monitor.get_history(ensemble.key)
             load = history.samples[-1].get_member(member.pod.name) if history is not None else NO_LOAD
-            server_rows += describe_server(view, ensemble, member, load, self._metrics)
+            server_rows += describe_server(view, ensemble, member, load=load, reply=self._metrics)
         self._page.show([*server_rows, *self._description_rows])
 
     async def _load(self) -> None:
-        api, subject = self._session.objects, self._subject
+        api = self._session.objects
+        subject = self._subject
         if api is None:
             self._show_error("not connected to an API server")
             return
         reply = await api.read(RESOURCE_BY_TYPE[type(subject)], self._namespace, subject.name)
         if not isinstance(reply, Success):
             deleted = isinstance(reply, Rejection) and reply.code == 404
-            self._show_error("deleted" if deleted else reply.message if isinstance(reply, Rejection) else reply.error)
+            self._show_error("deleted" if deleted else _describe_failure(reply))
             return
         if get_text(reply.value, "metadata", "uid") != subject.uid:
             self._show_error("deleted and recreated")
             return
-        # The kubelet's Events about a node use the node's name as the UID.
-        uids = {subject.uid} if self._namespace else {subject.uid, subject.name}
-        events = await _list_events(api, self._namespace, uids)
-        now = self._session.clock.timestamp()
-        if isinstance(subject, DisruptionBudget):
-            covered = [pod for pod in self._painter.view.pods if find_pod_budgets(pod, (subject,))]
-            self._description_rows = describe_budget(reply.value, events, covered, now)
-        elif isinstance(subject, Pod):
-            node_name = get_text(reply.value, "spec", "nodeName")
-            node_reply = await api.read(NODES_RESOURCE, "", node_name) if node_name else None
-            node = node_reply.value if isinstance(node_reply, Success) else None
-            owners = await _read_owner_chain(api, self._namespace, reply.value)
-            self._description_rows = describe_pod(sanitize_document(reply.value), events, node, owners, now)
-        else:
-            pods = await self._session.cluster.list_pods_on_node(subject.name)
-            pods_or_error = pods.value if isinstance(pods, Success) else _describe_failure(pods)
-            warnings = _iter_crowding_rows(self._painter.view, subject.name)
-            self._description_rows = [*warnings, *describe_node(reply.value, events, pods_or_error, now)]
+
+        self._description_rows = await self._read_description(api, reply.value)
+        if isinstance(subject, Node):
             self._raw_node = reply.value
         self._document = sanitize_document(reply.value)
         self.refresh_bindings()
         self._pane.set_title_spans(subject.name)
         await self._update_page()
+
         if self._asks_cordon and self.check_action("cordon", (True,)):
             self.action_cordon(cordon=True)
         self._asks_cordon = False
+
+    async def _read_description(self, api: DynamicClient, document: Unstructured) -> list[PageRow]:
+        """Read the Events and the objects that are related to the subject, and describe it."""
+        subject = self._subject
+        # The kubelet's Events about a node use the node's name as the UID.
+        uids = {subject.uid} if self._namespace else {subject.uid, subject.name}
+        events = await _list_events(api, self._namespace, uids)
+        now = self._session.clock.timestamp()
+
+        if isinstance(subject, DisruptionBudget):
+            covered = [pod for pod in self._painter.view.pods if find_pod_budgets(pod, (subject,))]
+            return describe_budget(document, events, covered, now)
+
+        if isinstance(subject, Pod):
+            node_name = get_text(document, "spec", "nodeName")
+            node_reply = await api.read(NODES, "", node_name) if node_name else None
+            node = node_reply.value if isinstance(node_reply, Success) else None
+            owners = await _read_owner_chain(api, self._namespace, document)
+            return describe_pod(sanitize_document(document), events=events, node=node, owners=owners, now=now)
+
+        pods = await self._session.cluster.list_pods_on_node(subject.name)
+        pods_or_error = pods.value if isinstance(pods, Success) else _describe_failure(pods)
+        warnings = _iter_crowding_rows(self._painter.view, subject.name)
+        return [*warnings, *describe_node(document, events, pods_or_error, now)]
 
     def action_previous_log(self) -> None:
         assert isinstance(self._subject, Pod), "only a pod has a log"
@@ -207,8 +224,10 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             return isinstance(self._subject, Pod)
         if action != "cordon":
             return True
-        node = self._document if not self._namespace else None
-        return not self._session.settings.read_only and node is not None and parameters != (self._is_cordoned,)
+        is_loaded_node = not self._namespace and self._document is not None
+        if self._session.settings.read_only or not is_loaded_node:
+            return False
+        return parameters != (self._is_cordoned,)
 
     @property
     def _is_cordoned(self) -> bool:
@@ -216,12 +235,13 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
 
     def action_cordon(self, cordon: bool) -> None:
         """Cordon or uncordon the node. Ask first, because the user who cordoned it may still be working on it."""
-        name, yes_label = self._subject.name, "cordon" if cordon else "uncordon"
-        lines = (
-            [build_row("No new pods will be scheduled on this node. Running pods are not affected.")]
-            if cordon
-            else self._describe_existing_cordon()
-        )
+        name = self._subject.name
+        yes_label = "cordon" if cordon else "uncordon"
+
+        if cordon:
+            lines = [build_row("No new pods will be scheduled on this node. Running pods are not affected.")]
+        else:
+            lines = self._describe_existing_cordon()
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
@@ -231,9 +251,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
 
     def _describe_existing_cordon(self) -> list[PageRow]:
         assert self._raw_node is not None, "only a node can be cordoned"
-        lines = [
-            build_row(f"The node was cordoned {describe_cordon(self._raw_node, self._session.clock.timestamp())}.")
-        ]
+        cordon = describe_cordon(self._raw_node, self._session.clock.timestamp())
+        lines = [build_row(f"The node was cordoned {cordon}.")]
         if isinstance(self._subject, Node) and get_cordon_run_id(self._subject):
             lines.append(build_row(Span("That maintenance run will pause if the node is uncordoned.", Tone.WAITING)))
         return lines
@@ -259,18 +278,21 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self.notify("Copied this page.")
 
 
-async def _read_owner_chain(api: DynamicClient, namespace: str, owned: Document) -> list[str]:
+async def _read_owner_chain(api: DynamicClient, namespace: str, owned: Unstructured) -> list[str]:
     """Return the object's controller, the controller of that, and so on, up to the first one that cannot be read."""
     chain: list[str] = []
     for _ in range(MAX_OWNER_DEPTH):
-        owner = next(
-            (ref for ref in get_objects(owned, "metadata", "ownerReferences") if get_bool(ref, "controller")), None
-        )
+        references = get_objects(owned, "metadata", "ownerReferences")
+        owner = next((reference for reference in references if get_bool(reference, "controller")), None)
         if owner is None:
             break
-        group, kind, name = (get_text(owner, key) for key in ("apiVersion", "kind", "name"))
+        group = get_text(owner, "apiVersion")
+        kind = get_text(owner, "kind")
+        name = get_text(owner, "name")
         chain.append(f"{kind} {name}")
-        if not re.fullmatch(r"\w[\w.-]*/\w+ \w+ \w[\w.-]*", f"{group} {kind} {name}"):
+
+        is_safe_in_url = re.fullmatch(r"\w[\w.-]*/\w+ \w+ \w[\w.-]*", f"{group} {kind} {name}")
+        if not is_safe_in_url:
             break
         reply = await api.read(ApiResource(f"/apis/{group}", f"{kind.lower()}s"), namespace, name)
         if not isinstance(reply, Success) or get_text(reply.value, "metadata", "uid") != get_text(owner, "uid"):
@@ -279,24 +301,27 @@ async def _read_owner_chain(api: DynamicClient, namespace: str, owned: Document)
     return chain
 
 
-async def _list_events(api: DynamicClient, namespace: str, uids: set[str]) -> tuple[Document, ...]:
-    reply = await api.list(EVENTS_RESOURCE, namespace or NODE_EVENTS_NAMESPACE)
+async def _list_events(api: DynamicClient, namespace: str, uids: set[str]) -> tuple[ObservedEvent, ...]:
+    reply = await api.list(EVENTS, namespace or NODE_EVENTS_NAMESPACE)
     if not isinstance(reply, Success):
-        return ({"reason": "NotRead", "type": "Warning", "message": f"Cannot list Events: {_describe_failure(reply)}"},)
-    return tuple(event for event in reply.value if get_text(event, "involvedObject", "uid") in uids)
+        message = f"Cannot list Events: {_describe_failure(reply)}"
+        return (ObservedEvent(reason="NotRead", message=message, is_warning=True),)
+    return tuple(event for event in map(decode_event, reply.value) if event.object_uid in uids)
 
 
 def _describe_failure(reply: Reply[object]) -> str:
     return reply.message if isinstance(reply, Rejection) else getattr(reply, "error", "")
 
 
-def _dump_yaml(document: Document) -> str:
+def _dump_yaml(document: Unstructured) -> str:
     import yaml  # noqa: PLC0415  # takes 50 ms, and only the YAML view needs it
 
     return yaml.safe_dump(document, sort_keys=False, allow_unicode=True, width=1_000_000)
 
 
 def _iter_crowding_rows(view: ClusterView, node: str) -> Iterator[PageRow]:
-    for crowded in (other for ensemble in view.ensembles for other in ensemble.crowded_nodes if other.node == node):
-        yield build_row([Span("▲ ", Tone.WAITING)], f"{crowded.describe()}. To {SPREAD_ACTION}:")
-        yield build_row("  ", crowded.format_command(command_hints.get_connection_flags()))
+    for ensemble in view.ensembles:
+        for crowded in ensemble.crowded_nodes:
+            if crowded.node == node:
+                yield build_row([Span("▲ ", Tone.WAITING)], f"{crowded.describe()}. To {SPREAD_ACTION}:")
+                yield build_row("  ", crowded.format_command(command_hints.get_connection_flags()))

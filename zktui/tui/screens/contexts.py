@@ -12,7 +12,7 @@ from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 
 from zktui.config.settings import Settings
-from zktui.core.command_hints import ALL_NAMESPACES
+from zktui.core.advice.command_hints import ALL_NAMESPACES
 from zktui.session import Session
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.theme import Tone
@@ -43,7 +43,9 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
         super().__init__()
         self._asks_namespace = asks_namespace
         self._session = session
-        self._grid = Grid((Column("CONTEXT", 20, 90), Column("", 9)), name_column=0, names=names)
+        self._grid = Grid(
+            (Column("CONTEXT", min_width=20, max_width=90), Column("", min_width=9)), name_column=0, names=names
+        )
 
     def compose(self) -> ComposeResult:
         pane = GridPane(self._grid, id="dialog")
@@ -51,7 +53,7 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
         yield from (pane, KeyBar())
 
     def on_mount(self) -> None:
-        current = self._session.context.context
+        current = self._session.context.name
         names = self._session.context.contexts or (current,)
         marks = {current: build_cell("● current", Tone.SAFE)}
         self._grid.set_rows([TableRow(name, (build_cell(name), marks.get(name, build_cell("")))) for name in names])
@@ -65,7 +67,7 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
 
     def action_choose(self) -> None:
         if context := self._grid.cursor_uid:
-            self.dismiss(self._build_settings(context, ""))
+            self.dismiss(self._build_settings(context, namespace=""))
 
     def action_namespace(self) -> None:
         def on_chosen(settings: Settings | None) -> None:

@@ -8,7 +8,7 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from zktui.core.kube.unstructured import Document, get_strings, parse_object
+from zktui.core.kube.unstructured import Unstructured, get_strings, parse_object
 
 BOOKMARKS_FILE = "bookmarks.json"
 MAX_HISTORY = 100
@@ -26,7 +26,8 @@ class NavigationHistory:
         self._cached_bookmarks: list[str] | None = None
 
     def set_ensemble(self, ensemble: str) -> None:
-        self._ensemble, self._cached_bookmarks = ensemble, None
+        self._ensemble = ensemble
+        self._cached_bookmarks = None
         self._history.clear()
 
     @property
@@ -40,8 +41,8 @@ class NavigationHistory:
 
     def push(self, path: str) -> None:
         """Record the path that the user is leaving."""
-        if self._history[-1:] != [path]:
-            self._history = [*self._history[1 - MAX_HISTORY :], path]
+        if not self._history or self._history[-1] != path:
+            self._history = [*self._history, path][-MAX_HISTORY:]
 
     def pop(self) -> str | None:
         return self._history.pop() if self._history else None
@@ -64,7 +65,7 @@ class NavigationHistory:
             self._cached_bookmarks = [path for path in paths if path.startswith("/")]
         return self._cached_bookmarks
 
-    def _read(self) -> Document:
+    def _read(self) -> Unstructured:
         try:
             return parse_object(self._file.read_text("utf-8"))
         except (OSError, ValueError):

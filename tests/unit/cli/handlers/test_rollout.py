@@ -9,8 +9,8 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.operations.rollout.helpers import FakeApplyClient
 from tests.unit.operations.rollout.simulator import RolloutSimulator
-from tests.unit.operations.rollout.test_service import FakeApplyClient
 from zktui.cli.commands.deploy import build_request as build_deploy_request
 from zktui.cli.commands.rollout import build_request as build_rollout_request
 from zktui.cli.handlers.deploy import run_deploy
@@ -26,7 +26,7 @@ from zktui.cli.handlers.rollout_common import (
 from zktui.cli.parser import build_parser
 from zktui.config.settings import Settings
 from zktui.core.interfaces import NoResponse, Rejection
-from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
+from zktui.operations.rollout.result import RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.summary import Obstacle, ObstacleCode
@@ -165,7 +165,7 @@ async def test_deploy_tells_lost_reply_from_rejection(reply, result, exit_code, 
     world = RolloutSimulator()
     clients = replace(world.make_clients(), objects=FailingClient(world, "statefulsets"))
     session = Mock(rollouts=RolloutService(clients, read_only=False), settings=Settings())
-    session.configure_mock(**{"context.namespace": "default", "context.context": "c"})
+    session.configure_mock(**{"context.namespace": "default", "context.name": "c"})
     assert await run_deploy(session, build_deploy_request(parse_args("deploy", "-y", "-o", "json"))) == exit_code
     output = capsys.readouterr()
     assert json.loads(output.out)["result"] == result

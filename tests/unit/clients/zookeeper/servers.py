@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import errno
 import os
@@ -25,26 +24,7 @@ from zktui.demo.kubelet.process import _die_with_parent
 
 Address = tuple[str, int]
 REPLIES_DIR = Path(__file__).parent / "replies"
-
-
-class RealClock:
-    def now(self) -> float:
-        return time.monotonic()
-
-    def timestamp(self) -> float:
-        return time.time()
-
-    async def sleep(self, seconds: float) -> None:
-        await asyncio.sleep(seconds)
-
-
-class OffsetClock(RealClock):
-    """A real clock whose monotonic time has an offset that tests advance."""
-
-    offset = 0.0
-
-    def now(self) -> float:
-        return super().now() + self.offset
+Replies = dict[bytes, str]
 
 
 class LoopbackDialer:
@@ -221,13 +201,6 @@ def load_reply(name: str) -> str:
     return (REPLIES_DIR / f"{name}.txt").read_text()
 
 
-async def wait_until(condition: Callable[[], object], description: str = "the condition") -> None:
-    deadline = time.monotonic() + DEADLINE
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out waiting for {description}"
-        await asyncio.sleep(0.01)
-
-
 def find_leaked_threads(before: set[threading.Thread]) -> list[str]:
     """Return the names of the threads that are not in `before` and are still running at the deadline."""
     deadline = time.monotonic() + DEADLINE
@@ -243,3 +216,17 @@ def _read_thread_state(task: Path) -> str:
     with contextlib.suppress(OSError):
         return (task / "stat").read_text().rpartition(")")[2].split()[0]
     return "T"
+
+
+def reply_with(replies: Replies) -> Callable[[bytes, socket.socket], bytes | None]:
+    """Return a handler that sends `replies`, and closes a session request as a server without a quorum does."""
+
+    def reply(word: bytes, _sock: socket.socket) -> bytes | None:
+        text = replies.get(word)
+        return text.encode() if text is not None else None
+
+    return reply
+
+
+def make_disabled_reply(word: str) -> str:
+    return f"{word} is not executed because it is not in the whitelist.\n"

@@ -4,7 +4,6 @@ import pytest
 from msgspec.structs import asdict, replace
 
 from tests.tables import for_each, row
-from tests.unit.core.builders import make_budget
 from tests.unit.maintenance.cases import (
     FAILED,
     FIVE,
@@ -20,29 +19,33 @@ from tests.unit.maintenance.cases import (
     make_other_pod,
     summarize,
 )
-from tests.unit.maintenance.engine.test_node_step_rules import get_event
+from tests.unit.maintenance.engine.drain_cases import (
+    CLOSED,
+    EMPTY,
+    MEMBER,
+    OPEN,
+    WEB,
+    WEB_BLOCKED,
+    WEB_BUDGET,
+    get_event,
+)
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, StatusCause, Success
-from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import PodSpec
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import evict
 from zktui.maintenance.engine.sent_evictions import track_sent_evictions
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.plan import GateName, GateStatus
 from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import EvictPod
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import decode_record, encode_record
 from zktui.maintenance.state.waits import Awaited
 
-EMPTY = THREE.own_cordon(NodeStep.DRAIN).add(make_other_pod("web-1"), make_other_pod("job-1"))
-MEMBER, WEB = EMPTY.track("zk-0"), EMPTY.track("web-1")
-WEB_BUDGET = make_budget(name="web", selector=Selector.from_labels({"app": "web"}), resource_version="1")
-WEB_BLOCKED = WEB.change(budgets=(*THREE.budgets, replace(WEB_BUDGET, disruptions_allowed=0)))
 PEER_DOWN = MEMBER.down("zk-2")
-OPEN, CLOSED = (Gate(GateName.QUORUM, status, "", NOW) for status in (GateStatus.OK, GateStatus.BLOCKED))
 
 
 def list_recorded_evictions(ctx):
@@ -210,7 +213,7 @@ def test_next_eviction(case, expected):
     ctx = case.apply(evict.advance_drain)
     assert summarize(ctx) == expected
     evictions = {effect.pod.uid for effect in list_evictions(ctx)}
-    queued = {pod.pod.uid for pod in ctx.node.pods if pod.step.awaits_eviction} & ctx.state.drain.batch
+    queued = {pod.key.uid for pod in ctx.node.pods if pod.step.awaits_eviction} & ctx.state.drain.batch
     assert evictions | queued == set(list_recorded_evictions(ctx))
     assert len(evictions) == (expected.count(" ") if expected.startswith("evict") else 0)
 
@@ -243,7 +246,7 @@ def test_only_a_snapshot_that_may_decide_an_eviction_bypasses_the_cache(for_gate
 )
 def test_order_of_members(case, expected):
     ctx = case.context
-    assert [pod.pod.name for pod in evict.order_members(ctx, list(ctx.node.pods))] == expected
+    assert [pod.key.name for pod in evict.order_members(ctx, list(ctx.node.pods))] == expected
 
 
 @for_each(
@@ -264,17 +267,17 @@ def test_first_pod_to_announce(case, expected):
 @for_each(
     {
         "announced with open gates": (
-            MEMBER.track("zk-0", gates=(OPEN,)).track("web-1").state(intent=("evict", "uid-zk-0")),
+            MEMBER.track("zk-0", gates=(OPEN,)).track("web-1").state(intent=Intent(IntentVerb.EVICT, "uid-zk-0")),
             True,
         ),
         "announced with a closed gate": (
-            MEMBER.track("zk-0", gates=(OPEN, CLOSED)).state(intent=("evict", "uid-zk-0")),
+            MEMBER.track("zk-0", gates=(OPEN, CLOSED)).state(intent=Intent(IntentVerb.EVICT, "uid-zk-0")),
             False,
         ),
-        "announced for a pod on another node": (MEMBER.state(intent=("evict", "uid-zk-1")), False),
-        "a cordon is announced": (MEMBER.state(intent=("cordon", "uid-zk-0")), False),
+        "announced for a pod on another node": (MEMBER.state(intent=Intent(IntentVerb.EVICT, "uid-zk-1")), False),
+        "a cordon is announced": (MEMBER.state(intent=Intent(IntentVerb.CORDON, "uid-zk-0")), False),
         "nothing is announced": (MEMBER, False),
-        "after the last node": (MEMBER.state(intent=("evict", "uid-zk-0")).run(current=1), False),
+        "after the last node": (MEMBER.state(intent=Intent(IntentVerb.EVICT, "uid-zk-0")).run(current=1), False),
     }
 )
 def test_eviction_is_imminent(case, expected):
@@ -291,9 +294,11 @@ NOT_READ = None
         "ordinary pod is next": row(MEMBER.track("web-1"), max_age=NOT_READ),
         "ordinary pod is terminating": row(MEMBER.track("web-1", PodStep.TERMINATING), max_age=NOT_READ),
         "announced member goes as soon as the last pod is gone": row(
-            MEMBER.track("web-1", PodStep.TERMINATING).state(intent=("evict", "uid-zk-0")), max_age=0.0
+            MEMBER.track("web-1", PodStep.TERMINATING).state(intent=Intent(IntentVerb.EVICT, "uid-zk-0")), max_age=0.0
         ),
-        "unknown server is announced": row(SERVER.track("zk-0").state(intent=("evict", "uid-web-1")), max_age=NOT_READ),
+        "unknown server is announced": row(
+            SERVER.track("zk-0").state(intent=Intent(IntentVerb.EVICT, "uid-web-1")), max_age=NOT_READ
+        ),
         "resume among ordinary pods": row(MEMBER.track("web-1").state(snapshot=None), max_age=STORAGE_MAX_AGE),
         "drain without a member": row(WEB, max_age=NOT_READ),
         "member is already evicted": row(MEMBER.track("zk-0", PodStep.DELETED), max_age=NOT_READ),

@@ -4,16 +4,29 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tables import for_each, row
-from tests.unit.maintenance.cases import FAILED, NOW, THREE, UNREAD, after, list_events, make_other_pod, seen, summarize
-from tests.unit.maintenance.engine.test_node_step_rules import get_event
+from tests.unit.maintenance.cases import FAILED, NOW, UNREAD, after, list_events, make_other_pod, seen, summarize
+from tests.unit.maintenance.engine.drain_cases import get_event
+from tests.unit.maintenance.engine.hold_cases import (
+    COMMAND_FAILED,
+    CONTROL_PLANE,
+    DUE,
+    NEW_BOOT,
+    OLD_BOOT,
+    REBOOTING,
+    REPLACING,
+    ROLE,
+    RUNNING,
+    SUCCEEDED,
+    VOLUME_IN_USE,
+    ended,
+)
 from zktui.core.kube.objects import Lease, NodeInfo
-from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import exec_steps, node_steps, node_work, until
 from zktui.maintenance.model.node_work import (
     SSH_DISCONNECT_CODE,
-    ExecResult,
     ExecStatus,
+    NodeCommandResult,
     NodeHealth,
     NodeWork,
     WaitKind,
@@ -22,43 +35,26 @@ from zktui.maintenance.model.node_work import (
 from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import AttachExec, StopExec, UpdateLease
-from zktui.maintenance.state.run_state import Heartbeat, QuorumObservation
+from zktui.maintenance.state.run_state import Heartbeat, SeenBoot
 from zktui.maintenance.state.waits import Awaited
 
-OLD_BOOT, NEW_BOOT = NodeInfo("a"), NodeInfo("b")
-QUORUM = {THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "zk-1", (NOW, NOW))}
-DUE = (
-    THREE.own_cordon(NodeStep.HOLD)
-    .pod("zk-0", node="node-4")
-    .given(exec=ExecCommand("reboot"))
-    .at(work=NodeWork("a"), health=NodeHealth(OLD_BOOT, OLD_BOOT))
-    .observed_state(quorums=QUORUM)
-)
 QUORUM_UNKNOWN = DUE.observed_state(quorums={})
 LANDED = DUE.add(make_other_pod("web-1"))
-ROLE = {"node-role.kubernetes.io/control-plane": ""}
-CONTROL_PLANE = DUE.node(labels=ROLE).node("node-2", labels=ROLE)
 PEER_NOT_READY = CONTROL_PLANE.node("node-2", ready=False)
-VOLUME_IN_USE = DUE.node(volumes_in_use=("kubernetes.io/csi/ebs^a",))
-
-
-def ended(case, status, code=None, **fields):
-    return case.at(work=NodeWork("a", 1, ExecResult(status, code), **fields))
 
 
 def rebooted(case, heartbeats=1):
     """Return the case in which the node has a new boot ID, and its kubelet has sent heartbeats since."""
     case = case.node(info=NEW_BOOT).at(health=NodeHealth(OLD_BOOT, NEW_BOOT))
-    return case.hold_state(reboot_seen=("b", NOW - 5), heartbeat=Heartbeat("node-1", "1", NOW - 5, "1", heartbeats))
+    return case.hold_state(
+        reboot_seen=SeenBoot("b", NOW - 5), heartbeat=Heartbeat("node-1", "1", NOW - 5, "1", heartbeats)
+    )
 
 
-RUNNING = ended(DUE, ExecStatus.RUNNING)
-SUCCEEDED, COMMAND_FAILED = ended(DUE, ExecStatus.SUCCEEDED, 0), ended(DUE, ExecStatus.FAILED, 1)
-REBOOTING, REPLACING = SUCCEEDED.given(until=Until.REBOOTED), SUCCEEDED.given(until=Until.REPLACED)
 CUT_OFF = ended(REBOOTING, ExecStatus.FAILED, SSH_DISCONNECT_CODE)
 CUT_OFF_RETRY = ended(REBOOTING, ExecStatus.FAILED, SSH_DISCONNECT_CODE, retry_requested=True)
 FAILURE_ACCEPTED = ended(REBOOTING, ExecStatus.FAILED, 1, failure_accepted=True)
-NO_BOOT_ID = NodeWork(boot_id="", attempts=1, result=ExecResult(ExecStatus.SUCCEEDED, 0))
+NO_BOOT_ID = NodeWork(boot_id="", attempts=1, result=NodeCommandResult(ExecStatus.SUCCEEDED, 0))
 DELETED = REPLACING.remove("node-1").at(name="node-4")
 
 
@@ -125,7 +121,7 @@ MOVED = with_successor(DELETED)
         "--until rebooted needs no --exec": (rebooted(REBOOTING.given(exec=None).at(work=NodeWork("a"))), "completed"),
         "rebooted node must send a heartbeat": (rebooted(REBOOTING, heartbeats=0), "wait"),
         "heartbeats of an earlier boot do not count": (
-            rebooted(REBOOTING).hold_state(reboot_seen=("x", NOW - 5)),
+            rebooted(REBOOTING).hold_state(reboot_seen=SeenBoot("x", NOW - 5)),
             "wait",
         ),
         "rebooted node must be Ready": (rebooted(REBOOTING).node(ready=None), "wait"),
@@ -178,13 +174,13 @@ def test_reboot_is_journaled_with_only_the_versions_that_changed():
 
 def test_drains_before_the_command_do_not_count_against_its_retry():
     ctx = advance(DUE.drain_state(repeats=exec_steps.MAX_REPEATED_DRAINS))
-    ctx.update_work(result=ExecResult(ExecStatus.FAILED, 1), retry_requested=True)
+    ctx.update_work(result=NodeCommandResult(ExecStatus.FAILED, 1), retry_requested=True)
     assert summarize(advance(after(ctx, LANDED))) == "drain"
 
 
 def test_repeated_drain_finds_the_pod_that_has_landed():
     ctx = after(advance(LANDED), LANDED).apply(node_steps.advance_node, has_leases=True)
-    assert [pod.pod.name for pod in ctx.node.pods] == ["web-1"]
+    assert [pod.key.name for pod in ctx.node.pods] == ["web-1"]
 
 
 def test_node_check_does_not_use_up_the_hold_timeout_of_the_command():
@@ -297,7 +293,7 @@ def with_health(case, **fields):
         "--until replaced expects no reboot": (CUT_OFF.given(until=Until.REPLACED), WaitKind.ORDINARY),
         "rebooted node only lacks a heartbeat": (rebooted(CUT_OFF), WaitKind.HEARTBEAT),
         "heartbeat is overdue 15 s after the reboot": (
-            rebooted(CUT_OFF).hold_state(reboot_seen=("b", NOW - 15)),
+            rebooted(CUT_OFF).hold_state(reboot_seen=SeenBoot("b", NOW - 15)),
             WaitKind.ORDINARY,
         ),
         "no heartbeat is promised before they are counted": (

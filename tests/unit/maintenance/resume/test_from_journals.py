@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.maintenance.resume.test_from_leases import make_resume_harness, start_and_kill_run
+from tests.unit.maintenance.resume.interrupted_runs import make_resume_harness, start_and_kill_run
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import Harness
-from zktui.core.command_hints import ConnectionFlags, use_cluster
+from tests.unit.stored_files import STORED_JOURNALS_DIR
+from zktui.core.advice.command_hints import ConnectionFlags, use_cluster
 from zktui.core.interfaces import ClusterContext, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.model.run import JournalEvent
@@ -22,8 +23,6 @@ from zktui.maintenance.state.journal_metadata import context_to_json, find_conte
 
 PROD = ClusterContext("prod", "c1", "https://prod.example:6443", "ann", NAMESPACE, "/home/ann/.kube/prod")
 STAGING = ClusterContext("staging", "c2", "https://staging.example:6443", "ann", NAMESPACE, "/home/ann/.kube/staging")
-STORED_JOURNALS_DIR = Path(__file__).parents[1] / "stored"
-"""Journals written by zktui 0.1, which do not record their cluster."""
 
 
 async def make_interrupted_run(folder: Path, context: ClusterContext | None = PROD) -> Harness:
@@ -126,7 +125,7 @@ async def test_journal_records_cluster_without_secrets(tmp_path: Path, server: s
     await make_interrupted_run(tmp_path, context)
     (path,) = iter_journals(tmp_path)
     recorded = find_context(read_journal(path))
-    assert recorded is not None and (recorded.context, recorded.namespace) == ("prod", "zoo")
+    assert recorded is not None and (recorded.name, recorded.namespace) == ("prod", "zoo")
     assert b"secret" not in path.read_bytes()
 
 
@@ -137,7 +136,7 @@ def test_new_journal_records_current_cluster_in_first_event(tmp_path: Path) -> N
     journal.append(JournalEvent(0, 2.0, "reply", "done"))
     first, second = read_journal(journal.path)
     recorded = find_context([first])
-    assert recorded is not None and recorded.context == "prod" and find_context([second]) is None
+    assert recorded is not None and recorded.name == "prod" and find_context([second]) is None
 
 
 async def test_journals_from_0_1_open_without_cluster(tmp_path: Path) -> None:

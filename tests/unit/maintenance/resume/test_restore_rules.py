@@ -12,15 +12,22 @@ from tests.unit.maintenance.cases import (
     TIMESTAMP,
     after,
     list_events,
-    make_other_pod,
     summarize,
 )
-from zktui.core.kube.objects import NodeInfo
+from tests.unit.maintenance.resume.restore_cases import (
+    CORDON,
+    CORDONED,
+    DRAINING,
+    EVICTION,
+    HEALTH,
+    MEMBER,
+    WEB,
+    make_record,
+)
 from zktui.maintenance.engine import cordon_ahead, give_back, node_steps
 from zktui.maintenance.engine.observe import observe
-from zktui.maintenance.model.node_work import NodeHealth
 from zktui.maintenance.model.plan import Finding, FindingLevel, NodePlan
-from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep
 from zktui.maintenance.resume.restore import (
     ResumeInput,
     list_members_down,
@@ -28,23 +35,14 @@ from zktui.maintenance.resume.restore import (
     merge_plan,
     restore_state,
 )
+from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.journal import EvictionStatus
-from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.past_evictions import PastEviction
 from zktui.maintenance.state.run_state import StepContext
 
-CORDONED, DRAINING = THREE.cordoned_by(RUN_ID), THREE.own_cordon(NodeStep.DRAIN)
 FINISHED = THREE.at(NodeStep.VERIFIED)
 OWNER_FORGOTTEN = DRAINING.node(cordon_managers=("ancient-changes",))
-HEALTH = NodeHealth(NodeInfo("a"), NodeInfo("a"))
-MEMBER, WEB = THREE.get_pod("zk-0"), make_other_pod("web-0")
-CORDON, EVICTION = ("cordon", "node-1"), ("evict", MEMBER.uid)
 PAST = PastEviction(MEMBER.key, "node-1", TIMESTAMP - 9, TIMESTAMP - 8, TIMESTAMP - 3)
-
-
-def make_record(case, **fields):
-    run = {"run_id": RUN_ID, "holder": HOLDER, "started": TIMESTAMP - 100, "status": RunStatus.RUNNING, "current": 0}
-    return LeaseRecord(options=case.options, ensembles=(case.ensemble.key,), nodes=case.node_runs, **run | fields)
 
 
 def resume(case, journal=EvictionStatus.UNKNOWN, past=None, same_clock=False, **record):
@@ -116,7 +114,9 @@ def test_cordon(case, intent, own, unknown, uncordoned):
         "sent cordon may arrive late": row(THREE.at(NodeStep.CORDON), confirmed=True),
         "unreadable nodes leave the cordon open": row(THREE.read("nodes", FAILED), intent=CORDON, confirmed=True),
         "cordon seen at the resume needs no confirmation": row(CORDONED, intent=CORDON, confirmed=False),
-        "announced uncordon explains no cordon": row(THREE, intent=("uncordon", "node-1"), confirmed=False),
+        "announced uncordon explains no cordon": row(
+            THREE, intent=Intent(IntentVerb.UNCORDON, "node-1"), confirmed=False
+        ),
     },
     intent=None,
 )
@@ -239,7 +239,7 @@ def test_earlier_eviction(step, past, evicted, attempts, evicted_at, unwatched):
 )
 def test_other_pods_from_the_journal(case, node, deleted_at, others):
     pods = resume(case, past=PastEviction(WEB.key, node, deleted_at=deleted_at)).node.pods
-    assert [pod.pod for pod in pods if not pod.member] == others
+    assert [pod.key for pod in pods if not pod.member] == others
 
 
 @for_each(

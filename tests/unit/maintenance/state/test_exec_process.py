@@ -17,9 +17,11 @@ import pytest
 from tests.deadline import DEADLINE
 from tests.gated_command import GatedCommand, is_group_alive
 from tests.scenarios.cluster import run_in_pty
+from tests.unit.clocks import FakeClock
+from tests.waiting import wait_until
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
-from zktui.maintenance.model.node_work import ExecResult, ExecStatus
+from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.state.exec_files import get_output_path
 from zktui.maintenance.state.exec_process import LOST, NOT_FOUND, STOPPED, ExecProcess, ShellLauncher
@@ -27,7 +29,7 @@ from zktui.maintenance.state.exec_process import LOST, NOT_FOUND, STOPPED, ExecP
 RUN = "20260101-000000-abcd"
 NODE = Node("node-1", "uid-1", address="10.0.0.1", provider_id="aws:///eu-west-1a/i-1")
 CONTEXT = ClusterContext("prod", "prod", "https://prod", "ann", "default", "/kube/a:/kube/b")
-SUCCEEDED = ExecResult(ExecStatus.SUCCEEDED, 0)
+SUCCEEDED = NodeCommandResult(ExecStatus.SUCCEEDED, 0)
 EARLIER_ZKTUI = f"""
 import os, pathlib, sys
 from zktui.core.interfaces import ClusterContext
@@ -42,17 +44,10 @@ os._exit(0)
 """Starts a command and exits without any cleanup."""
 
 
-class ManualClock:
+class SleepCountingClock(FakeClock):
     """A clock that only the test advances. Its sleeps are short and real."""
 
-    time = 0.0
     sleep_count = 0
-
-    def now(self) -> float:
-        return self.time
-
-    def timestamp(self) -> float:
-        return self.time
 
     async def sleep(self, seconds: float) -> None:
         self.sleep_count += 1
@@ -64,7 +59,7 @@ class Shell:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.clock = ManualClock()
+        self.clock = SleepCountingClock(0.0)
         self.launcher = ShellLauncher(folder, CONTEXT, self.clock)
         self.lines: list[str] = []
         self.output_path = get_output_path(folder, RUN, NODE.name, 1)
@@ -80,22 +75,16 @@ class Shell:
     def attach(self) -> ExecProcess:
         return self.launcher.attach(RUN, NODE.name, 1)
 
-    def follow(self, process: ExecProcess) -> asyncio.Task[ExecResult]:
+    def follow(self, process: ExecProcess) -> asyncio.Task[NodeCommandResult]:
         return asyncio.create_task(process.wait(self.lines.extend))
 
-    async def run(self, command: str, node: Node = NODE) -> ExecResult:
+    async def run(self, command: str, node: Node = NODE) -> NodeCommandResult:
         return await self.follow(self.start(command, node))
 
-    async def assert_still_waiting(self, task: asyncio.Task[ExecResult]) -> None:
+    async def assert_still_waiting(self, task: asyncio.Task[NodeCommandResult]) -> None:
         target = self.clock.sleep_count + 3
         await wait_until(lambda: task.done() or self.clock.sleep_count >= target)
         assert not task.done()
-
-
-async def wait_until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(DEADLINE):
-        while not condition():  # noqa: ASYNC110 - it depends on another process
-            await asyncio.sleep(0.01)
 
 
 @pytest.fixture
@@ -160,7 +149,7 @@ async def test_password_prompt_fails_although_zktui_has_a_terminal(shell: Shell)
     ("command", "code"), [("exit 7", 7), ("exit 255", 255), ("no-such-program", 127), ("if", 2), ("kill -9 $$", 137)]
 )
 async def test_failure_has_the_exit_code(shell: Shell, command: str, code: int) -> None:
-    assert await shell.run(command) == ExecResult(ExecStatus.FAILED, code)
+    assert await shell.run(command) == NodeCommandResult(ExecStatus.FAILED, code)
 
 
 async def test_output_is_shown_while_the_command_runs(shell: Shell, gated: GatedCommand) -> None:
@@ -270,11 +259,11 @@ async def test_later_zktui_waits_for_the_command_and_gets_its_result(shell: Shel
     await wait_until(lambda: gated.started)
     await shell.assert_still_waiting(task)
     gated.release()
-    assert (await task, shell.lines) == (ExecResult(ExecStatus.FAILED, 7), ["before", "after"])
+    assert (await task, shell.lines) == (NodeCommandResult(ExecStatus.FAILED, 7), ["before", "after"])
 
     ended = shell.attach()
     ended.stop()  # too late to have any effect
-    assert await shell.follow(ended) == ExecResult(ExecStatus.FAILED, 7)
+    assert await shell.follow(ended) == NodeCommandResult(ExecStatus.FAILED, 7)
     assert gated.started == ["node-1"]
 
 
@@ -304,7 +293,7 @@ async def test_attempt_without_files_is_unknown(shell: Shell) -> None:
 
 async def test_command_is_not_run_without_its_output_file(shell: Shell) -> None:
     shell.folder.touch()  # unlike a mode, this also stops root
-    assert await shell.run("touch x") == ExecResult(
+    assert await shell.run("touch x") == NodeCommandResult(
         ExecStatus.FAILED, reason="it could not be started: Not a directory"
     )
     assert not (shell.folder.parent / "x").exists()

@@ -13,10 +13,10 @@ from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
 from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache, ServerStart, get_server_start
 from zktui.core.discovery.data_volumes import parse_data_dirs, resolve_data_dirs
-from zktui.core.exec_batch import BatchingExecutor
+from zktui.core.inspection.exec_batch import BatchingExecutor
+from zktui.core.inspection.member_storage import read_storage
 from zktui.core.interfaces import Clock, Dialer, PodExecutor
 from zktui.core.kube.objects import Pod
-from zktui.core.member_storage import read_storage
 from zktui.core.zookeeper.types import DataDirs, Ensemble, MemberStorage
 from zktui.util.concurrency import DaemonThreadPool
 
@@ -29,6 +29,16 @@ RETRY_INTERVAL = 60.0
 class _AdminConfiguration(msgspec.Struct):
     data_dir: str
     data_log_dir: str
+
+
+_CONFIGURATION_DECODER = msgspec.json.Decoder(_AdminConfiguration)
+"""A decoder that is built on import, because msgspec can crash if two threads build the same one."""
+
+
+class _CachedDirs(msgspec.Struct, frozen=True):
+    start: ServerStart
+    dirs: DataDirs
+    expires_at: float
 
 
 class DataDirReader:
@@ -49,20 +59,21 @@ class DataDirReader:
         self._endpoints = endpoints
         self._zoo_cfg = zoo_cfg
         self._executor = BatchingExecutor(executor) if executor is not None else None
-        self._cache: dict[tuple[str, str], tuple[ServerStart, DataDirs, float]] = {}
-        """Maps a pod's namespace and name to the server start, the result and its expiry time."""
+        self._cache: dict[tuple[str, str], _CachedDirs] = {}
+        """The last result, by the pod's namespace and name."""
 
     async def read(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         """Return the server's directories. They are empty if no source reports them."""
         start = get_server_start(ensemble, pod)
         cached = self._cache.get((pod.namespace, pod.name))
-        if cached is not None and cached[0] == start and self._clock.now() < cached[2]:
-            return cached[1]
+        if cached is not None and cached.start == start and self._clock.now() < cached.expires_at:
+            return cached.dirs
+
         dirs = await self._threads.run(partial(self._query_server, pod, self._endpoints.get(ensemble, pod)))
         if not dirs.data and self._zoo_cfg is not None:
             dirs = parse_data_dirs(await self._zoo_cfg.read_config_file(ensemble, pod))
-        expires = math.inf if dirs.data else self._clock.now() + RETRY_INTERVAL
-        self._cache[pod.namespace, pod.name] = start, dirs, expires
+        expires_at = math.inf if dirs.data else self._clock.now() + RETRY_INTERVAL
+        self._cache[pod.namespace, pod.name] = _CachedDirs(start, dirs, expires_at)
         return dirs
 
     async def read_storage(self, ensemble: Ensemble, pod: Pod, reported: DataDirs) -> MemberStorage:
@@ -80,9 +91,10 @@ class DataDirReader:
                 dirs = parse_data_dirs(send_word(self._dialer, pod.key, endpoint.port, "conf", REQUEST_TIMEOUT))
                 if dirs.data:
                     return dirs
+
         try:
             reply, _ = adminserver.query(self._dialer, self._clock, pod.key, endpoint, "configuration", REQUEST_TIMEOUT)
-            configuration = msgspec.json.decode(reply, type=_AdminConfiguration)
+            configuration = _CONFIGURATION_DECODER.decode(reply)
         except (adminserver.AdminServerError, msgspec.DecodeError, UnicodeDecodeError):
             return DataDirs()
         return parse_data_dirs(f"dataDir={configuration.data_dir}\ndataLogDir={configuration.data_log_dir}")

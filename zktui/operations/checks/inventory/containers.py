@@ -10,12 +10,12 @@ import asyncio
 from collections.abc import Mapping, Sequence
 
 from zktui.core.discovery.data_volumes import parse_data_dirs, resolve_data_dirs
-from zktui.core.exec_batch import BatchingExecutor
+from zktui.core.inspection.exec_batch import BatchingExecutor
+from zktui.core.inspection.member_storage import read_storage
+from zktui.core.inspection.peer_connections import try_paths
 from zktui.core.interfaces import Clock, ExecResult, PodExecutor
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_objects, get_text
-from zktui.core.member_storage import read_storage
-from zktui.core.peer_connections import try_paths
+from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
 from zktui.core.zookeeper.config_file import PRINT_CONFIG_SCRIPT
 from zktui.core.zookeeper.peer_paths import PathResults, PathStatus, PeerPath, iter_paths, list_up_voters
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
@@ -49,7 +49,7 @@ class ContainerInspector:
         self.reads = BatchingExecutor(executor)
         """A reader that starts together with `inspect`, and has at most three rounds, adds no exec through this."""
 
-    async def inspect(self, pod: Pod, document: Document, conf: str, hosts: Sequence[str]) -> ContainerInspection:
+    async def inspect(self, pod: Pod, document: Unstructured, conf: str, hosts: Sequence[str]) -> ContainerInspection:
         """Inspect one container. `conf` is its server's reply to that word, and `hosts` are the names to resolve."""
         name = self._ensemble.get_owner_group(pod).container
         containers = {get_text(c, "name"): c for c in get_objects(document, "spec", "containers")}
@@ -57,20 +57,26 @@ class ContainerInspector:
         inspection, trials = await asyncio.gather(
             self._read(pod, spec, conf), self._run(self._trials, pod, _build_lookup_commands(hosts), TRIAL_TIMEOUT)
         )
+
         return replace(inspection, commands={**inspection.commands, **trials})
 
     async def try_paths(self, members: Sequence[Member], config: EnsembleConfig | None) -> PathResults:
-        """Try the election paths together with `inspect`. Those without a result are left to an exec of their own."""
+        """Try the election paths together with `inspect`. A path without a result is left to an exec of its own."""
         voters = list_up_voters(members, config)
         paths = list(iter_paths(voters, config)) if config is not None else []
-        trials = (self._try_paths(v.pod, [path for path in paths if path.source.pod == v.pod.key]) for v in voters)
-        results = (item for by_path in await asyncio.gather(*trials) for item in by_path.items())
-        return {path: replace(r, at=self._clock.now()) for path, r in results if r.status is not PathStatus.UNVERIFIED}
+        trials = await asyncio.gather(*(self._try_paths_from(voter.pod, paths) for voter in voters))
+        return {
+            path: replace(result, at=self._clock.now())
+            for results in trials
+            for path, result in results.items()
+            if result.status is not PathStatus.UNVERIFIED
+        }
 
-    async def _try_paths(self, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
-        return await try_paths(self._trials, pod.key, self._ensemble.get_owner_group(pod).container, paths)
+    async def _try_paths_from(self, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
+        outgoing = [path for path in paths if path.source.pod == pod.key]
+        return await try_paths(self._trials, pod.key, self._ensemble.get_owner_group(pod).container, outgoing)
 
-    async def _read(self, pod: Pod, container: Document, conf: str) -> ContainerInspection:
+    async def _read(self, pod: Pod, container: Unstructured, conf: str) -> ContainerInspection:
         group = self._ensemble.get_owner_group(pod)
         results = await self._run(self.reads, pod, _build_initial_commands(container))
         processes = ContainerInspection(results).get_output("processes").value or ""
@@ -87,11 +93,12 @@ class ContainerInspector:
         else:
             reported = parse_data_dirs(conf)
             paths = replace(paths, data_dir=reported.data, data_log_dir=reported.log, dynamic_config_file="")
+
         dirs = resolve_data_dirs(pod, group.container, DataDirs(paths.data_dir, paths.data_log_dir))
         files, class_path, storage = await asyncio.gather(
             self._run(self.reads, pod, _build_file_commands(paths)),
             self._run(self.reads, pod, build_class_path_commands(ContainerInspection(results, paths))),
-            read_storage(self.reads, pod, group.container, dirs, self._clock.now()),
+            read_storage(executor=self.reads, pod=pod, container=group.container, dirs=dirs, now=self._clock.now()),
         )
         return with_class_path_config(ContainerInspection({**results, **files}, paths, storage), class_path)
 
@@ -104,7 +111,7 @@ class ContainerInspector:
         return {name: to_lookup(reply, "exec") for name, reply in zip(commands, replies, strict=True)}
 
 
-def _build_initial_commands(container: Document) -> Commands:
+def _build_initial_commands(container: Unstructured) -> Commands:
     scripts = {find_script_path(container, field) for field in ("startupProbe", "readinessProbe", "livenessProbe")}
     return {
         "hostname": ("hostname",),
@@ -132,7 +139,7 @@ def _convert_hbase_config(results: CommandResults, paths: MemberPaths) -> Comman
     site = results.get("config", Lookup[ExecResult]()).value
     if site is None or site.exit_code != 0 or not paths.config_file.endswith(HBASE_SITE_FILE):
         return results
-    return {**results, "config": Lookup(replace(site, stdout=to_zoo_cfg(site.stdout)), "")}
+    return {**results, "config": Lookup(replace(site, stdout=to_zoo_cfg(site.stdout)), reason="")}
 
 
 def _build_file_commands(paths: MemberPaths) -> Commands:

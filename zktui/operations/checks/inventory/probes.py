@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from zktui.core.discovery.cmdline import iter_programs, to_word_set
-from zktui.core.kube.unstructured import Document, get_int, get_mapping, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_int, get_mapping, get_strings, get_text
 from zktui.maintenance.snapshot.server_files import FOLLOWER_COUNT_PATTERN
 
 _TUTORIAL_PROBE_PATTERN = re.compile(r"\bzookeeper-ready\s+\d+$")
@@ -75,20 +75,27 @@ class ContainerProbe(Struct, frozen=True):
         return self.initial_delay + self.period * self.failure_threshold
 
 
-def parse_probe(container: Document, probe_field: str, scripts: Mapping[str, str]) -> ContainerProbe:
+def parse_probe(container: Unstructured, probe_field: str, scripts: Mapping[str, str]) -> ContainerProbe:
     """Parse the container's `livenessProbe`, `readinessProbe` or `startupProbe`.
 
     `scripts` maps the paths of the scripts that could be read to their text.
     """
     probe = get_mapping(container, probe_field)
     if not probe:
-        return ContainerProbe(ProbeTarget.NOTHING, "")
-    delay, period, failures = (get_int(probe, k) for k in ("initialDelaySeconds", "periodSeconds", "failureThreshold"))
+        return ContainerProbe(ProbeTarget.NOTHING, command="")
+
     target, command = _classify_handler(probe, scripts)
-    return ContainerProbe(target, command, delay or 0, period or 10, failures or 3, _uses_echo(command, scripts))
+    return ContainerProbe(
+        target=target,
+        command=command,
+        initial_delay=get_int(probe, "initialDelaySeconds") or 0,
+        period=get_int(probe, "periodSeconds") or 10,
+        failure_threshold=get_int(probe, "failureThreshold") or 3,
+        uses_echo=_uses_echo(command, scripts),
+    )
 
 
-def find_script_path(container: Document, probe_field: str) -> str:
+def find_script_path(container: Unstructured, probe_field: str) -> str:
     """Return the script that a probe's command runs, by its path or by its name on the PATH, or "" if there is none."""
     command = get_strings(container, probe_field, "exec", "command")
     for program in iter_programs(command):
@@ -120,15 +127,18 @@ def _find_script(command: str, scripts: Mapping[str, str]) -> str:
     return next((text for path, text in scripts.items() if path in command and "\0" not in text), "")
 
 
-def _classify_handler(probe: Document, scripts: Mapping[str, str]) -> tuple[ProbeTarget, str]:
-    if command := get_strings(probe, "exec", "command"):
-        return _classify_command(" ".join(command), scripts), " ".join(command)
+def _classify_handler(probe: Unstructured, scripts: Mapping[str, str]) -> tuple[ProbeTarget, str]:
+    """Return what the probe tests, and its handler on one line."""
+    if argv := get_strings(probe, "exec", "command"):
+        command = " ".join(argv)
+        return _classify_command(command, scripts), command
     if get_mapping(probe, "tcpSocket"):
         return ProbeTarget.PORT, f"tcpSocket {get_text(probe, 'tcpSocket', 'port')}"
     if get_mapping(probe, "httpGet"):
         path = get_text(probe, "httpGet", "path")
         # The responses to AdminServer's other commands on a server that is not serving differ between versions.
-        return ProbeTarget.ALIVE if path.rstrip("/").endswith("/ruok") else ProbeTarget.UNKNOWN, f"httpGet {path}"
+        target = ProbeTarget.ALIVE if path.rstrip("/").endswith("/ruok") else ProbeTarget.UNKNOWN
+        return target, f"httpGet {path}"
     return ProbeTarget.UNKNOWN, ", ".join(sorted(probe))
 
 
@@ -136,13 +146,16 @@ def _classify_command(command: str, scripts: Mapping[str, str]) -> ProbeTarget:
     script = _find_script(command, scripts)
     if accepts_serving_argument(script):
         return ProbeTarget.SERVING if SERVING_ARGUMENT in command.split() else ProbeTarget.ALIVE
+
     for source in (command, script):
-        if _STATUS_SCRIPT_PATTERN.search(source) or (
-            _STATUS_WORD_PATTERN.search(source) and _MODE_PATTERN.search(source)
-        ):
+        sends_status_word = _STATUS_WORD_PATTERN.search(source)
+        reads_mode = sends_status_word and _MODE_PATTERN.search(source)
+        if reads_mode or _STATUS_SCRIPT_PATTERN.search(source):
             return ProbeTarget.SERVING
-        if _RUOK_PATTERN.search(source) or _STATUS_WORD_PATTERN.search(source):
+        if sends_status_word or _RUOK_PATTERN.search(source):
             return ProbeTarget.ALIVE
         if _PORT_TEST_PATTERN.search(source):
             return ProbeTarget.PORT
-    return ProbeTarget.ALIVE if _TUTORIAL_PROBE_PATTERN.search(command) and not script else ProbeTarget.UNKNOWN
+
+    is_tutorial_script = _TUTORIAL_PROBE_PATTERN.search(command) and not script
+    return ProbeTarget.ALIVE if is_tutorial_script else ProbeTarget.UNKNOWN

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import base64
 import json
 import os
 import shutil
@@ -28,14 +27,14 @@ from tests.unit.clients.kube.apiserver import (
     respond_with,
 )
 from tests.unit.clients.kube.conftest import FAST_INTERVALS, WITH_TLS, ConnectionFactory
-from tests.unit.clients.kube.rest.test_endpoint import write_plugin
-from tests.unit.clients.kube.streaming.test_portforward import PORT_FORWARD_PATH
-from tests.unit.clients.kube.streaming.test_upgrade import respond_with_text
+from tests.unit.clients.kube.credentials import make_jwt, write_plugin
+from tests.unit.clients.kube.stream_handlers import PORT_FORWARD_PATH, respond_with_text
 from zktui.clients.kube.auth import oidc
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest import endpoint
 from zktui.clients.kube.rest.transport import Timeouts
-from zktui.core.interfaces import ApiResource, DialError, NoResponse, Rejection, Reply, Success
+from zktui.core.interfaces import DialError, NoResponse, Rejection, Reply, Success
+from zktui.core.kube.api_resources import ApiResource
 from zktui.demo.certificates import KeyPair
 
 pytestmark = WITH_TLS
@@ -61,7 +60,7 @@ def log_in(monkeypatch: pytest.MonkeyPatch) -> Iterator[ConnectionFactory]:
         connection.close()
 
 
-class FakeClock:
+class FakeTimeModule:
     """A stand-in for the `time` module whose wall clock can be advanced, so that credentials expire at once."""
 
     monotonic = staticmethod(time.monotonic)
@@ -75,8 +74,8 @@ class FakeClock:
 
 
 @pytest.fixture
-def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
-    fake_clock = FakeClock()
+def clock(monkeypatch: pytest.MonkeyPatch) -> FakeTimeModule:
+    fake_clock = FakeTimeModule()
     for module in (endpoint, oidc):
         monkeypatch.setattr(module, "time", fake_clock)
     return fake_clock
@@ -171,7 +170,7 @@ def set_plugin_status(folder: Path, **fields: str) -> None:
 
 
 def test_slow_plugin_renews_in_background(
-    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeClock
+    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeTimeModule
 ) -> None:
     accept_only(server, "one", "two")
     set_plugin_status(tmp_path, token="one", expirationTimestamp=format_one_hour_from_now())
@@ -213,7 +212,7 @@ def test_concurrent_requests_share_one_renewal(
     server: FakeApiServer,
     tmp_path: Path,
     log_in: ConnectionFactory,
-    clock: FakeClock,
+    clock: FakeTimeModule,
     monkeypatch: pytest.MonkeyPatch,
     has_expiry: bool,
 ) -> None:
@@ -242,7 +241,7 @@ def wait_for_file(file: Path) -> None:
 
 
 def test_failed_early_renewal_is_reported_only_after_expiry(
-    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeClock
+    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeTimeModule
 ) -> None:
     accept_only(server, "one")
     set_plugin_status(tmp_path, token="one", expirationTimestamp=format_one_hour_from_now())
@@ -309,7 +308,7 @@ def test_long_token_echoed_by_gateway_is_not_leaked(
 
 
 def test_renewed_certificate_replaces_client(
-    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeClock
+    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeTimeModule
 ) -> None:
     def make_certificate_status() -> dict[str, str]:
         key_pair = KeyPair.create_self_signed("me")
@@ -356,13 +355,8 @@ def test_plugin_is_detached_from_terminal_after_first_login(
     assert first_sid == os.getsid(0) != renewal_sid
 
 
-def make_jwt(lifetime: float) -> str:
-    claims = base64.urlsafe_b64encode(json.dumps({"exp": time.time() + lifetime}).encode()).decode()
-    return f"e30.{claims.rstrip('=')}.x"
-
-
 def test_oidc_token_is_refreshed_and_saved_to_kubeconfig(
-    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeClock
+    server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, clock: FakeTimeModule
 ) -> None:
     first, second = make_jwt(3600), make_jwt(7200)
     accept_only(server, first, second)

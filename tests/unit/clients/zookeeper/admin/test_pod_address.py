@@ -13,14 +13,14 @@ from msgspec.structs import replace
 
 from tests.unit.clients.zookeeper.fake_admin import VOTERS, FakePortDialer, make_admin_handler, make_server_stats
 from tests.unit.clients.zookeeper.servers import (
-    RealClock,
     ScriptedServer,
     ServerFactory,
     load_reply,
     make_ensemble,
     make_pod,
+    reply_with,
 )
-from tests.unit.clients.zookeeper.status.test_member_client import reply_with
+from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success

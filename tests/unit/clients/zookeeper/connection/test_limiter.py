@@ -15,21 +15,21 @@ import pytest
 from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.zookeeper.admin.test_zoo_cfg import FakeExecutor
 from tests.unit.clients.zookeeper.fake_admin import make_admin_handler
+from tests.unit.clients.zookeeper.fake_executor import FakeExecutor
 from tests.unit.clients.zookeeper.servers import (
     Address,
     LocalEnsemble,
     LoopbackDialer,
-    RealClock,
     ScriptedServer,
     ServerFactory,
     load_reply,
     make_ensemble,
     make_pod,
-    wait_until,
+    reply_with,
 )
-from tests.unit.clients.zookeeper.status.test_member_client import reply_with
+from tests.unit.clocks import RealClock
+from tests.waiting import wait_until
 from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.connection.counted_socket import LINGER_CUT
 from zktui.clients.zookeeper.connection.limiter import CountedExecutor

@@ -20,20 +20,20 @@ from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.clients.zookeeper.servers import (
     LocalEnsemble,
     LoopbackDialer,
-    RealClock,
     find_leaked_threads,
     make_ensemble,
     make_pod,
-    wait_until,
 )
+from tests.unit.clocks import RealClock
+from tests.waiting import wait_until
 from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.types import SessionLostError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.clients.zookeeper.status.watcher import MemberWatcher
 from zktui.clients.zookeeper.znode_connect import PodConnector
-from zktui.core.deltas import PollResult
 from zktui.core.interfaces import BrowserError, BrowserSession, NoResponse, Success
+from zktui.core.interfaces.deltas import PollResult
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.own_sessions import get_abandoned_sessions, list_unconfirmed_sessions
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum
