@@ -150,7 +150,7 @@ def list_decoded_keys(info, path=""):
 def test_fields_of_foreign_formats():
     """These keys are derived from field names, and a renamed field would silently keep its default."""
     resources = (BUDGETS, CLAIMS, CSI_NODES, LEASES, NODES, PODS, STATEFULSETS, VOLUMES)
-    formats = {resource.plural: resource.wire_type for resource in resources} | {
+    formats = {resource.api.plural: resource.wire_type for resource in resources} | {
         "access review": AccessReview,
         "admin server configuration": _AdminConfiguration,
         "api status": Status,

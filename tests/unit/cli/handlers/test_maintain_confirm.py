@@ -43,7 +43,7 @@ async def test_prompt_names_context_and_bounds_its_list_of_nodes(monkeypatch, ca
         return "no"
 
     monkeypatch.setattr(maintain, "read_line", read_line)
-    monkeypatch.setattr(command_hints, "get_cluster_context", lambda: SimpleNamespace(context=GKE.context))
+    monkeypatch.setattr(command_hints, "get_cluster_context", lambda: SimpleNamespace(name=GKE.context))
     plan = run_states.make_review_plan()
     await maintain._confirm_plan(replace(plan, nodes=tuple(replace(plan.nodes[0], name=name) for name in GKE.nodes)))
     prompt = capsys.readouterr().out
