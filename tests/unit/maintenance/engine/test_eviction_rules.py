@@ -36,7 +36,7 @@ from zktui.maintenance.engine import evict
 from zktui.maintenance.engine.sent_evictions import track_sent_evictions
 from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.plan import GateName, GateStatus
-from zktui.maintenance.model.run import NodeStep, PodStep
+from zktui.maintenance.model.run import EvictionRejection, NodeStep, PodStep
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.snapshot.scope import SnapshotScope
@@ -59,7 +59,7 @@ def overridden(case, gate, name="zk-0"):
 
 def rejected(case, name, pdb_version="1", delay=1.0, message="no"):
     return case.track(name, PodStep.GATE, retry_at=NOW + delay).drain_state(
-        rejections={f"uid-{name}": (message, pdb_version)}
+        rejections={f"uid-{name}": EvictionRejection(message, pdb_version)}
     )
 
 

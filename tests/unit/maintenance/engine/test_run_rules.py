@@ -341,6 +341,10 @@ IN_OUTAGE = COMMAND_DUE.track("zk-0", PodStep.UNSCHEDULABLE, outage_accepted=Tru
             DRAINING.add(WEB).track("web-1").track("zk-0"),
             {"namespaces": set(), "configs": False},
         ),
+        "Lease in doubt needs the configuration, even among ordinary pods": (
+            DRAINING.add(WEB).track("web-1").track("zk-0").lease_state(held={}),
+            {"configs": True},
+        ),
         "hold reads neither other pods' PDBs nor the drain filters": (
             HELD.add(WEB).track("web-1").drain_state(pods_listed=False),
             {"namespaces": set(), "for_drain_filters": False},

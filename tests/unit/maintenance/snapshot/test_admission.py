@@ -60,7 +60,7 @@ def make_statefulset(image):
     return {"metadata": {"namespace": "default"}, "spec": {"template": template, "volumeClaimTemplates": claims}}
 
 
-async def read(*, allowed=True, read_only=False, **options):
+async def read(case=THREE, *, allowed=True, read_only=False, **options):
     cluster = AsyncMock(check_access=AsyncMock(return_value=Success(allowed, NOW)))
     members = AsyncMock()
     members.read_storage.return_value = MemberStorage(NOW)
@@ -70,7 +70,7 @@ async def read(*, allowed=True, read_only=False, **options):
     objects.patch.return_value = Success(make_statefulset("patched"), NOW)
     objects.create.return_value = EXISTS
     clients = InspectionClients(cluster, members, FakeClock(NOW), None, None, objects, read_only=read_only)
-    return await read_restart_facts(clients, THREE.snapshot, THREE.ensemble, **options), objects
+    return await read_restart_facts(clients, case.snapshot, case.ensemble, **options), objects
 
 
 @pytest.mark.parametrize(
@@ -94,6 +94,12 @@ async def test_one_dry_run_tests_the_new_template_under_an_existing_name(change,
     again, objects = await read(known=facts)
     assert again.admissions[THREE.ensemble.key].status is ADMITTED
     assert not objects.mock_calls
+
+
+async def test_terminating_pod_is_not_the_one_that_is_tested():
+    _, objects = await read(THREE.terminating("zk-0"))
+    (request,) = objects.create.call_args_list
+    assert request.args[1]["metadata"]["name"] == "zk-1"
 
 
 @pytest.mark.parametrize("restriction", [{"allowed": False}, {"read_only": True}])
