@@ -523,3 +523,8 @@ async def test_exec_probe_times_out_and_tcp_probe_checks_port(member: RunningCon
         assert await prober.run_probe({"tcpSocket": {"port": port}}, member) == (True, "")
     ok, message = await prober.run_probe({"tcpSocket": {"port": port}}, member)
     assert not ok
+
+
+async def test_grep_reports_an_invalid_pattern(member: RunningContainer):
+    _, error, code = await run_command(member, "sh", "-c", "echo srvr | nc localhost 1 | grep -E '('")
+    assert error.startswith("grep: ") and code == 2
