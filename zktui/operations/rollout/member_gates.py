@@ -14,10 +14,7 @@ from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.model.run import PodStep
 from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.rollout.preconditions import Waivers
-from zktui.operations.rollout.result import (
-    AbortCause,
-    RolloutAbortedError,
-)
+from zktui.operations.rollout.result import AbortCause, RolloutAbortedError
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.summary import ObstacleCode
 

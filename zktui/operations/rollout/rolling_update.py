@@ -227,13 +227,13 @@ class RollingUpdate:
         Until a pod is really deleted, the choice and the gates are evaluated again at each poll. When a gate closes,
         the update is held again.
         """
-        started_at = self._clients.clock.now()
         attempt = _Attempt()
-        storage_max_age = 0.0
         await self._sessions.read_now()  # A member's count dies with it. This is also the last read of the rollout.
+        snapshot = await self._poll(storage_max_age=0.0)
+
+        # A hung member can make those reads outlast a short timeout, which would then end before any gate is checked.
+        started_at = self._clients.clock.now()
         while True:
-            snapshot = await self._poll(storage_max_age)
-            storage_max_age = STORAGE_MAX_AGE
             if attempt.pod is not None and is_pod_deleted(snapshot, attempt.pod.name, attempt.pod.uid):
                 await self._release_again(snapshot, attempt)
                 self._moved.add(attempt.pod.name)
@@ -254,6 +254,7 @@ class RollingUpdate:
                 await self._advance(snapshot, attempt)
             self._emit(attempt.status, kind=ProgressKind.WAIT)
             await self._clients.clock.sleep(POLL_INTERVAL)
+            snapshot = await self._poll(STORAGE_MAX_AGE)
 
     async def _hold_again(self, attempt: _Attempt) -> None:
         """Take back the release of a pod that still runs, so that the controller cannot delete it later, ungated."""

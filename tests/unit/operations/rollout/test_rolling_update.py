@@ -101,6 +101,17 @@ async def test_no_member_is_released_without_quorum_of_others() -> None:
     assert sim.partition == 3
 
 
+async def test_timeout_names_the_closed_gate_even_after_a_slow_first_read(monkeypatch) -> None:
+    async def read_slowly(counter):
+        await counter._clock.sleep(600)
+
+    monkeypatch.setattr("zktui.operations.rollout.rolling_update.SessionCounter.read_now", read_slowly)
+    sim = RolloutSimulator()
+    sim.servers["zk-0"].broken = True
+    result, _ = await run_rollout(sim)
+    assert result.cause is AbortCause.TIMEOUT and GateName.QUORUM.label in result.message
+
+
 async def test_rollout_continues_after_other_member_recovers() -> None:
     sim = RolloutSimulator()
     sim.servers["zk-0"].broken = True
