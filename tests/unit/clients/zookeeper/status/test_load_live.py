@@ -21,11 +21,13 @@ from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces.deltas import PollResult
 from zktui.core.load.clients import ClientMeter
 from zktui.core.load.history import MarkKind
+from zktui.core.load.meter import RATE_SECONDS
 from zktui.core.load.monitor import LoadMonitor
 
 pytestmark = pytest.mark.cluster
 
 TOLERANCE = 0.2
+POLL_SECONDS = 1.0
 
 
 class Harness:
@@ -48,7 +50,7 @@ class Harness:
             outcome = await self.members.poll_for_display(self.history.ensemble.ensemble, pod, detail=False)
             self.world.store.apply((PollResult(self.world.key, (outcome.report,), time.monotonic()),))
             self.monitor.update(self.world.store.get_view(), self.world.key)
-            await asyncio.sleep(1)
+            await asyncio.sleep(POLL_SECONDS)
 
     async def wait_for_roles(self):
         """Return the leader's name and a follower's pod."""
@@ -66,10 +68,10 @@ class Harness:
             await asyncio.sleep(0.05)
 
     def get_interval(self, pod):
-        """Return the start and end of the time that the member's latency and paths describe."""
+        """Return the start and end of the time that the member's latency and paths describe, if they are known."""
         meter = next(meter for member, meter in self.history.list_serving() if member.pod.name == pod.name)
         interval = meter.get_interval(time.monotonic())
-        return interval.end - interval.seconds, interval.end
+        return interval and (interval.end - interval.seconds, interval.end)
 
     def list_samples(self, since):
         return [sample for sample in self.history.samples if sample.at >= since]
@@ -90,6 +92,11 @@ async def watch(servers):
         servers.stop()
 
 
+def measure_rate_before(samples, client):
+    """Return the client's mean rate in the periods that the samples describe. On a busy machine, its rate varies."""
+    return mean(client.measure_rate(sample.at - RATE_SECONDS - POLL_SECONDS, sample.at) for sample in samples)
+
+
 @pytest.mark.parametrize("source", ["mntr", "AdminServer"])
 @pytest.mark.parametrize("provider", ["default", "Prometheus"])
 async def test_figures_agree_with_the_clients(distribution, tmp_path, source, provider, record_property):
@@ -105,6 +112,9 @@ async def test_figures_agree_with_the_clients(distribution, tmp_path, source, pr
         host = servers.hosts[follower.name]
         with SteadyClient(host, "/read", 100) as reader, SteadyClient(host, "/write", 10, writes=True) as writer:
             await harness.stutter(leader, 16)
+            async with asyncio.timeout(CLUSTER_DEADLINE):
+                while harness.get_interval(follower) is None:
+                    await harness.stutter(leader, 1)
             meter = ClientMeter(harness.members)
             await meter.read(harness.history)
             since = time.monotonic()
@@ -114,15 +124,15 @@ async def test_figures_agree_with_the_clients(distribution, tmp_path, source, pr
 
             samples = harness.list_samples(since)
             loads = [sample.get_member(follower.name) for sample in samples]
-            read_rate = reader.measure_rate(since)
-            write_rate = writer.measure_rate(since)
+            read_rate = measure_rate_before(samples, reader)
+            write_rate = measure_rate_before(samples, writer)
             busiest_path = harness.history.list_paths(time.monotonic())[0]
             figures = {
                 "latency": (mean(load.latency for load in loads), writer.measure_milliseconds(first_start, end)),
                 "requests": (mean(load.request_rate for load in loads), read_rate + write_rate),
                 "writes": (mean(sample.write_rate for sample in samples), write_rate),
                 "path": (busiest_path.read_rate, reader.measure_rate(last_start, end)),
-                "client": ((await meter.read(harness.history)).clients[0].request_rate, read_rate),
+                "client": ((await meter.read(harness.history)).clients[0].request_rate, reader.measure_rate(since)),
             }
 
     record_property("shown and measured", figures)
