@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-import re
 import statistics
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 Samples = Sequence[float]
+
+ORIGINS_TITLE = "Versions and dates"
+"""The title of the page's last section, which says with which version and on which date the others were measured."""
+ALL_SECTIONS = "All"
+TITLE_SEPARATOR = "; "
 
 
 @dataclass(frozen=True)
@@ -50,18 +54,48 @@ class ResultsPage:
     def update(self, old: str, origin: str) -> str:
         """Return the page with new figures in the rows that it has. `origin` names the version and the date.
 
-        A section changes only if all its rows were measured, because it has one line of origin.
+        A section changes only if all its rows were measured, because the page gives one origin for each section.
         """
-        head, *sections = old.split("\n## ")
-        return "\n## ".join([head, *(self._update_section(section, origin) for section in sections)])
+        head, *sections, origins_section = old.split("\n## ")
+        titles = [section.partition("\n")[0] for section in sections]
+        origins = _parse_origins(origins_section, titles)
+        for index, title in enumerate(titles):
+            if updated := self._update_section(sections[index]):
+                sections[index] = updated
+                origins[title] = origin
+        return "\n## ".join([head, *sections, _format_origins(origins)])
 
-    def _update_section(self, section: str, origin: str) -> str:
+    def _update_section(self, section: str) -> str | None:
+        """Return the section with new figures, or None unless all its rows were measured."""
         lines = section.split("\n")
         measured = {_get_key(line): line for line in format_table(self.rows.get(lines[0], ())).splitlines()}
         if any(line.startswith("| ") and _get_key(line) not in measured for line in lines):
-            return section
-        lines = [measured[_get_key(line)] if line.startswith("| ") else line for line in lines]
-        return re.sub(r"(?m)^Measured with .*", f"Measured with {origin}.", "\n".join(lines))
+            return None
+        return "\n".join(measured[_get_key(line)] if line.startswith("| ") else line for line in lines)
+
+
+def _parse_origins(section: str, titles: Sequence[str]) -> dict[str, str]:
+    """Return the origin of each title, according to the table in the page's last section."""
+    if not section.startswith(ORIGINS_TITLE):
+        raise ValueError(f"the last section of the page must be {ORIGINS_TITLE!r}")
+
+    origins: dict[str, str] = {}
+    _, *rows = (line for line in section.splitlines() if line.startswith("| "))
+    for row in rows:
+        origin, listed = row.strip("| ").split(" | ")
+        for title in titles if listed == ALL_SECTIONS else listed.split(TITLE_SEPARATOR):
+            origins[title] = origin
+    return {title: origins.get(title, "Not recorded") for title in titles}
+
+
+def _format_origins(origins: Mapping[str, str]) -> str:
+    """Return the page's last section, which names each origin once."""
+    lines = [ORIGINS_TITLE, "", "| Measured with | Sections |", "|---|---|"]
+    for origin in sorted(set(origins.values())):
+        titles = [title for title in origins if origins[title] == origin]
+        listed = ALL_SECTIONS if len(titles) == len(origins) else TITLE_SEPARATOR.join(titles)
+        lines.append(f"| {origin} | {listed} |")
+    return "\n".join(lines) + "\n"
 
 
 def _get_key(line: str) -> tuple[str, str]:

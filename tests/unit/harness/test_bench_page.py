@@ -18,6 +18,7 @@ from tests.bench.page import (
 )
 from tests.bench.terminal import TerminalProgram, VirtualScreen
 from tests.scenarios.latency_proxy import SimulatedLink
+from tests.unit.docs.pages import ROOT
 
 
 @pytest.mark.parametrize(
@@ -55,21 +56,44 @@ def test_background_load_is_described_if_measured() -> None:
     assert describe_background_load([]) == ""
 
 
-def make_section(title: str, origin: str, *rows: str) -> str:
+OLD_ROW = "| time | 9.00 s | k9s: 3.00 s | 3.00 |"
+NEW_ROW = "| time | 1.00 s | k9s: 2.00 s | 0.50 |"
+
+
+def make_section(title: str, *rows: str) -> str:
     table = "\n".join(["| Metric | zktui | Compared with | Ratio |", "|---|---|---|---|", *rows])
-    return f"\n## {title}\n\n{table}\n\nMeasured with {origin}.\n"
+    return f"\n## {title}\n\n{table}\n"
+
+
+def make_origins(*rows: str) -> str:
+    table = "\n".join(["| Measured with | Sections |", "|---|---|", *rows])
+    return f"\n## Versions and dates\n\n{table}\n"
+
+
+def make_results(*titles: str) -> ResultsPage:
+    page = ResultsPage()
+    for title in titles:
+        page.add(title, "time", "s", [1.0], {"stern": [4.0], "k9s": [2.0]})
+    return page
 
 
 def test_update_replaces_only_the_rows_of_the_page_and_only_whole_sections() -> None:
-    page, old_row = ResultsPage(), "| time | 9.00 s | k9s: 3.00 s | 3.00 |"
-    for section in ("Start", "Partly measured", "Not on the page"):
-        page.add(section, "time", "s", [1.0], {"stern": [4.0], "k9s": [2.0]})
-    kept = make_section("Partly measured", "old", old_row, "| memory | 9 MB | | |") + make_section(
-        "Idle", "old", old_row
-    )
-    assert page.update("# Title\n" + make_section("Start", "old", old_row) + kept, "new") == (
-        "# Title\n" + make_section("Start", "new", "| time | 1.00 s | k9s: 2.00 s | 0.50 |") + kept
-    )
+    page = make_results("Start", "Partly measured", "Not on the page")
+    kept = make_section("Partly measured", OLD_ROW, "| memory | 9 MB | | |") + make_section("Idle", OLD_ROW)
+    old = "# Title\n" + make_section("Start", OLD_ROW) + kept + make_origins("| old | All |")
+    origins = make_origins("| new | Start |", "| old | Partly measured; Idle |")
+    assert page.update(old, "new") == "# Title\n" + make_section("Start", NEW_ROW) + kept + origins
+
+
+def test_update_names_a_common_origin_once() -> None:
+    sections = make_section("Start", NEW_ROW) + make_section("Idle", NEW_ROW)
+    old = sections + make_origins("| new | Start |", "| old | Idle |")
+    assert make_results("Idle").update(old, "new") == sections + make_origins("| new | All |")
+
+
+def test_published_page_has_an_origin_for_every_section() -> None:
+    published = (ROOT / "docs" / "benchmarks.md").read_text("utf-8")
+    assert ResultsPage().update(published, "new") == published
 
 
 def test_simulated_link_serializes_transfers() -> None:
