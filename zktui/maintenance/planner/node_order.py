@@ -20,7 +20,7 @@ MAX_PERMUTED_NODES = 7
 
 
 class OrderRule(enum.Enum):
-    """The rules of "Node order" in docs/maintenance.md, from the strongest to the weakest."""
+    """The rules of "Node order" in docs/reference/planning.md, from the strongest to the weakest."""
 
     EMPTY_FIRST = enum.auto()
     DOWN_FIRST = enum.auto()

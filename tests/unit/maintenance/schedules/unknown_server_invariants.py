@@ -12,7 +12,7 @@ from tests.unit.maintenance.sim.unknown_servers import UnknownServerGroup
 from zktui.maintenance.model.plan import Plan
 
 MIN_READY_SECONDS = 10.0
-"""How long an unreachable server must have been Ready, according to docs/maintenance.md."""
+"""How long an unreachable server must have been Ready, according to docs/reference/planning.md."""
 
 
 def format_finding_code(group: UnknownServerGroup, name: str) -> str:
