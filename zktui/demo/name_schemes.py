@@ -34,8 +34,8 @@ def _format_gke_node_name(number: int) -> str:
     return f"gke-prod-europe-west1-kafka-highmem-pool-7f3a9c1e-{suffix}"
 
 
-DEFAULT_NAMES = NameScheme(DEMO_NAME, "node-{}".format, "rehearsal", ("rehearsal-a", "rehearsal-b", "rehearsal-c"))
-FOUR_ZONE_NAMES = replace(DEFAULT_NAMES, zones=(*DEFAULT_NAMES.zones, "rehearsal-d"))
+DEFAULT_NAMES = NameScheme(DEMO_NAME, "node-{}".format, "demo", ("demo-a", "demo-b", "demo-c"))
+FOUR_ZONE_NAMES = replace(DEFAULT_NAMES, zones=(*DEFAULT_NAMES.zones, "demo-d"))
 """The default with client pods. The spare node has its own zone, so that no drain puts a quorum into one zone."""
 NAME_SCHEMES = {
     "eks": NameScheme(
