@@ -22,7 +22,8 @@ from tests.scenarios.terminal import Terminal, open_review
 NODES = ("node-1", "node-2", "node-3", "node-4")
 STABILIZATION_SECONDS = 10.0
 """How long zktui lets a member serve before it evicts the next: syncLimit x tickTime in both manifest shapes."""
-DRAIN_FLAGS = ("--ignore-daemonsets", "--delete-emptydir-data", "--timeout=300s")
+POD_FLAGS = ("--ignore-daemonsets", "--delete-emptydir-data")
+DRAIN_FLAGS = (*POD_FLAGS, "--timeout=300s")
 
 
 @dataclass(frozen=True, slots=True)
@@ -178,7 +179,7 @@ def drain_and_reboot(harness: DrainHarness, folder: Path) -> DrainTiming:
 
 
 def _run_maintain(harness: DrainHarness, folder: Path, *options: str) -> DrainTiming:
-    command = ("maintain", "--ensemble-nodes", "--ignore-daemonsets", "--yes", *options, "-o", "jsonl")
+    command = ("maintain", "--ensemble-nodes", *POD_FLAGS, "--yes", *options, "-o", "jsonl")
     started_at = time.monotonic()
     result = harness.cluster.zktui(*command, timeout=4 * CLUSTER_DEADLINE)
     ended_at = time.monotonic()
@@ -202,11 +203,11 @@ def drain_with_wizard(harness: DrainHarness, folder: Path) -> DrainTiming:
     try:
         terminal.wait_for_text("quorum 3/3", "allows 1", deadline=CLUSTER_DEADLINE)
         open_review(terminal, *NODES)
-        # The neighbour pods belong to a DaemonSet, and ignoring those is the first option.
+        # The first two options are those of POD_FLAGS.
         terminal.wait_for_text("BLOCKED", "--ignore-daemonsets")
         terminal.press("o")
         terminal.wait_for_text(re.compile(r"▸.*ignore-daemonsets"))
-        terminal.press("Space", "Enter")
+        terminal.press("Space", "Down", "Space", "Enter")
         terminal.wait_for_text("READY", "4 nodes", "3 member evictions", "1 election")
         terminal.press("s")
         terminal.wait_for_prompt("Start maintenance?")

@@ -1,9 +1,9 @@
 """``python -m tests.e2e.measure``: measure a rolling maintenance of all four nodes of the real cluster.
 
-Every run starts from the same state: node-4 is empty and every member is serving. Before a zktui run, every member has
-also been Ready for over a minute. A separate process (quorum_monitor.py) observes the ensemble. Every node has a
-neighbour pod, and kazoo and Java clients hold sessions (clients/fleet.py). The results of all runs are saved in
-measured.jsonl next to this file, and docs/measurements.md is generated from them.
+Every run starts from the same state: node-4 has no member, every member is serving, and the healthy workloads of
+busy_cluster.py are spread over the nodes. Before a zktui run, every member has also been Ready for over a minute. A
+separate process (quorum_monitor.py) observes the ensemble, and kazoo and Java clients hold sessions (clients/fleet.py).
+The results of all runs are saved in measured.jsonl next to this file, and docs/measurements.md is generated from them.
 
 Exit codes: 0 success; 1 a run failed, and the reason is printed; 75 a requirement is missing on this machine.
 """
@@ -27,6 +27,7 @@ import msgspec
 from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import measurement_report, requirements
 from tests.e2e.__main__ import EXIT_SKIPPED, log_progress, print_stderr
+from tests.e2e.busy_cluster import list_budgets, list_healthy_workloads, run_workloads
 from tests.e2e.clients.fleet import run_clients
 from tests.e2e.cluster import REPO_ROOT
 from tests.e2e.drain_methods import METHODS, DrainHarness, DrainTiming
@@ -147,6 +148,14 @@ def _build_run(shape: str, method: str, timing: DrainTiming, stats: QuorumStats,
     )
 
 
+def _measure_with_workloads(harness: DrainHarness, shape: str, method: str, folder: Path) -> MeasuredRun:
+    """Measure with workloads that are created for this run, because a maintenance leaves them unevenly spread."""
+    # The reset can drain a node, so it comes before the workloads.
+    harness.reset(settle_seconds=0.0)
+    with run_workloads(harness, list_healthy_workloads(), list_budgets()):
+        return measure_once(harness, shape, method, folder)
+
+
 def measure_repeatedly(
     harness: DrainHarness, shape: str, methods: Iterable[str], run_count: int, folder: Path
 ) -> Iterator[MeasuredRun]:
@@ -155,7 +164,7 @@ def measure_repeatedly(
         for method in methods:
             log_progress(f"{shape}, {method}, run {number} of {run_count}")
             try:
-                run = measure_once(harness, shape, method, folder / f"{shape}-{method}-{number}")
+                run = _measure_with_workloads(harness, shape, method, folder / f"{shape}-{method}-{number}")
             except (AssertionError, TimeoutError, subprocess.SubprocessError) as error:
                 print_stderr(f"{shape}, {method}, run {number} failed: {error}")
                 run = measurement_report.make_failed_run(shape, method, str(error).partition("\n")[0])
