@@ -196,7 +196,7 @@ def _count_rejoins(journal: Iterable[str]) -> int:
 def drain_with_wizard(harness: DrainHarness, folder: Path) -> DrainTiming:
     """Drive zktui's wizard with key presses: select all nodes, and uncordon each with `u` as soon as it is drained.
 
-    Timing starts at the `y` that begins the run, so the time spent reading the review is excluded.
+    Timing starts at the key that begins the run, so the time spent reading the review is excluded.
     """
     environment = {**harness.cluster.build_env(), "XDG_STATE_HOME": str(folder / "state")}
     terminal = Terminal([sys.executable, "-m", "zktui"], environment, folder, 160, 45)
@@ -211,8 +211,10 @@ def drain_with_wizard(harness: DrainHarness, folder: Path) -> DrainTiming:
         terminal.wait_for_text("READY", "4 nodes", "3 member evictions", "1 election")
         terminal.press("s")
         terminal.wait_for_prompt("Start maintenance?")
+        # Deleting emptyDir data is confirmed with the ensemble's name.
+        terminal.press("zk")
         started_at = time.monotonic()
-        terminal.press("y")
+        terminal.press("Enter")
         _uncordon_until_done(terminal)
         ended_at = time.monotonic()
         terminal.press("Enter")
