@@ -13,6 +13,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from tests.deadline import CLUSTER_DEADLINE
+from tests.golden import workloads
 from tests.golden.samples import STORED, STORED_CLUSTER, V0_3
 from tests.release import CHECKOUT
 from tests.scenarios.api import RawApiClient
@@ -29,13 +30,15 @@ SCRIPT = """#!/bin/sh
 echo "upgrading $1"; echo "warning: 2 packages were kept back" >&2
 [ -e full ] && { echo "error: no space left on device" >&2; exit 7; }
 touch started; while [ -e wait ]; do sleep 0.1; done
-echo "rebooting $1"; REBOOT >/dev/null
+echo "rebooting $1"; LAST_COMMAND >/dev/null
 """
 
 
 class Recorder:
     def __init__(self, cluster, target):
-        self.cluster, self.target, self.home = cluster, target, cluster.folder
+        self.cluster = cluster
+        self.target = target
+        self.home = cluster.folder
         self.api = RawApiClient(cluster.kubeconfig)
         self.env = {**cluster.build_env(), "LOGNAME": "operator", "LANG": "C.UTF-8"}
 
@@ -92,21 +95,23 @@ class Recorder:
         self.save_run("unfinished", "node-cordoned")
         self.run("resume", "--yes", "--hold", "0")
 
-    def record_killed_command(self, name, node):
+    def record_killed_command(self, name, *arguments):
         (self.home / "started").unlink(missing_ok=True)
         (self.home / "wait").touch()
-        with self.start("maintain", node, *WORK, "--hold-timeout", "20m"):
+        with self.start("maintain", *arguments, "--hold-timeout", "20m"):
             wait_for("the command", (self.home / "started").exists)
         self.save_run(name, f"node-{name}")
         (self.home / "wait").unlink()
         self.run("resume", "--yes")
 
+    def write_script(self, name, last_command):
+        script = self.home / name
+        script.write_text(SCRIPT.replace("LAST_COMMAND", last_command.replace("{node}", "$1")))
+        script.chmod(0o755)
+
     def record_commands(self):
-        (self.home / "patch-node.sh").write_text(
-            SCRIPT.replace("REBOOT", self.cluster.get_reboot_command().replace("{node}", "$1"))
-        )
-        (self.home / "patch-node.sh").chmod(0o755)
-        self.record_killed_command("exec-killed", self.list_follower_nodes()[0])
+        self.write_script("patch-node.sh", self.cluster.get_reboot_command())
+        self.record_killed_command("exec-killed", self.list_follower_nodes()[0], *WORK)
         self.save_lease("exec-finished")
 
         (self.home / "full").touch()
@@ -123,21 +128,36 @@ class Recorder:
             process.communicate(timeout=CLUSTER_DEADLINE)
         self.save_run("exec-stopped")
 
-        node, labels = self.list_follower_nodes()[0], {"app": "web"}
-        others = [name for name in self.cluster.kubectl("get", "nodes", "-o", "name").out.split() if node not in name]
-        pod = {"terminationGracePeriodSeconds": 1, "containers": [{"name": "web", "image": "zookeeper:3.9"}]}
-        pod["containers"][0]["command"] = ["sleep", "infinity"]
-        spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
-        self.cluster.kubectl("create", "namespace", "apps")
-        self.cluster.kubectl("cordon", *others)
-        path = "/apis/apps/v1/namespaces/apps/replicasets"
-        self.api.create(
-            path, {"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": "web"}, "spec": spec}
-        )
-        wait_for("the pod to be Ready", lambda: self.api.get(f"{path}/web").get("status", {}).get("readyReplicas"))
-        self.cluster.kubectl("uncordon", *others)
-        self.record_killed_command("checks-killed", node)
-        self.api.delete(f"{path}/web")
+    def record_other_pods(self):
+        self.cluster.kubectl("create", "namespace", workloads.NAMESPACE)
+        node = self.list_follower_nodes()[0]
+        with workloads.run_replica_set(self.cluster, self.api, node):
+            self.record_killed_command("checks-killed", node, *WORK)
+
+        node = self.list_follower_nodes()[0]
+        with workloads.run_daemon_set(self.api, node):
+            self.record_killed_command("agents-killed", node, *WORK, "--ignore-daemonsets")
+
+    def record_killed_batch(self):
+        """Kill a run that has evicted two of four pods, while their PDB holds back the other two."""
+        node = self.list_follower_nodes()[0]
+        with (
+            workloads.run_replica_set(self.cluster, self.api, node, replicas=4, container=workloads.SLOW_CONTAINER),
+            workloads.keep_budget(self.api, max_unavailable=2),
+        ):
+            on_node = f"{workloads.PODS_PATH}?fieldSelector=spec.nodeName={node}"
+            with self.start("maintain", node):
+                wait_for("two evictions", lambda: len(self.api.get(on_node)["items"]) == 2)
+            self.save_run("batch-killed", "node-batch-killed")
+            self.save_object("pods-batch-killed", "pods", "--all-namespaces", f"--field-selector=spec.nodeName={node}")
+            self.run("resume", "--yes")
+
+    def record_replacement(self):
+        """Kill a run that replaces two nodes, during the command for the first."""
+        self.write_script("replace-node.sh", self.cluster.get_replace_command())
+        work = ("--exec", "./replace-node.sh {node}", "--until", "replaced")
+        self.record_killed_command("replace-killed", *self.list_follower_nodes(), *work, "--no-cordon-ahead")
+        self.save_lease("replace-finished")
 
     def record_drills_and_rollout(self):
         self.run("drill", "process", self.cluster.find_member("follower")["pod"], "--yes")
@@ -214,9 +234,12 @@ def main():
             recorder = Recorder(cluster.wait_for_quorum(), target)
             recorder.record_runs()
             recorder.record_commands()
+            recorder.record_other_pods()
+            recorder.record_killed_batch()
             recorder.record_drills_and_rollout()
             recorder.record_znodes()
             recorder.record_ui()
+            recorder.record_replacement()
         finally:
             cluster.stop()
         record_lesson(Path(folder, "state"))
