@@ -35,7 +35,13 @@ def deploy(live_cluster, short_tmp_path):
 
 
 def list_stops(cluster, node):
-    plan = cluster.zktui("-n", NAMESPACE, "maintain", node, "--plan", "--accept-outage", "-o", "json")
+    """Review until the disks have been inspected. Beside another worker's cluster, an exec can exceed its timeout."""
+
+    def review():
+        plan = cluster.zktui("-n", NAMESPACE, "maintain", node, "--plan", "--accept-outage", "-o", "json")
+        return None if "Not checked in time" in plan.out else plan
+
+    plan = wait_for("a review in which no test times out", review)
     return plan.out if plan.code == EXIT_NO_GO else ""
 
 
