@@ -195,9 +195,9 @@ The methods run in turn. The loop drains the nodes in name order, and obeys the 
 two cores, so compare the rows of a table, not the absolute times. A cell shows the median, and the worst value in
 parentheses if it differs.
 
-The nodes also run [48 other pods](../tests/e2e/busy_cluster.py), which are created again for each run. Twelve belong to
-DaemonSets, and the rest to six Deployments and a StatefulSet. Four of these workloads have a PDB, and one takes 15 s to
-stop. All methods use `--ignore-daemonsets` and `--delete-emptydir-data`. CoreDNS caches its answers for 30 s.
+Every node also runs a DaemonSet pod, as real nodes do. A deleted member's address then does not respond at all. On an
+otherwise empty node, a connection to it would fail after 3 s. All methods use `--ignore-daemonsets`.
+These figures are from a CoreDNS without a cache. With one, a rejoin can take up to 30 s longer.
 
 A monitor that is independent of zktui sends `srvr` to every member ten times a second. A kazoo client with default
 settings creates twenty znodes a second.
