@@ -21,6 +21,19 @@ from tests.scenarios.extra_ensembles import (
 from tests.scenarios.shapes import make_quorum_tls_shape, make_single_server_shape
 from tests.scenarios.small_ensembles import QUICK_FLAGS, list_uids, make_shape, run_zktui, wait_for_serving
 
+GETENT_NOT_FOUND = 2
+
+
+def wait_until_dns_forgets_the_service(cluster, shape):
+    """CoreDNS caches each name separately, so some names of a deleted Service resolve for longer than others."""
+    service = f"zk-hs.{shape.name}.svc.cluster.local"
+    names = [service, *(f"zk-{ordinal}.{service}" for ordinal in (1, 2))]
+
+    def is_unknown(name):
+        return cluster.kubectl("-n", shape.name, "exec", "zk-0", "--", "getent", "hosts", name).code == GETENT_NOT_FOUND
+
+    wait_for("the cached addresses to expire", lambda: all(map(is_unknown, names)), interval=1.0)
+
 
 @pytest.mark.parametrize(
     ("deleted", "code"), [("service/zk-hs", "peer-connections"), ("configmap/settings", "missing-dependency")]
@@ -36,6 +49,8 @@ def test_pruned_object_stops_every_restart_until_it_is_restored(empty_cluster, f
         flags = ("--pod-selector", "statefulset.kubernetes.io/pod-name=zk-0")
         assert code not in json.dumps(wait_for_plan(cluster, shape, node, *flags)["findings"])
         run_kubectl(cluster, "-n", shape.name, "delete", deleted)
+        if deleted == "service/zk-hs":
+            wait_until_dns_forgets_the_service(cluster, shape)
         wait_for("the stop", lambda: wait_for_plan(cluster, shape, node, *flags)["unacknowledged"] == [code])
         for command in (
             ("maintain", node, *flags, "--yes", *SHORT_WAIT_FLAGS),
