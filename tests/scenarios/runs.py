@@ -24,14 +24,22 @@ RUNS_DIR = Path("state") / "zktui" / "runs"
 def start_maintenance(
     cluster: ScenarioCluster, *arguments: str, **environment: str
 ) -> Generator[subprocess.Popen[bytes]]:
-    """Run `zktui maintain` in a background process that the test may kill. It is killed when the block ends."""
+    """Run `zktui maintain` in a background process that the test may kill. It is killed when the block ends.
+
+    A failure in the block includes the end of the process's output.
+    """
     command = [sys.executable, "-m", "zktui", "maintain", *arguments, "--yes", "--dwell", "2s", "-o", "jsonl"]
-    with (cluster.folder / f"maintain-{uuid.uuid4().hex[:8]}.log").open("wb") as out:
+    log = cluster.folder / f"maintain-{uuid.uuid4().hex[:8]}.log"
+    with log.open("wb") as out:
         process = subprocess.Popen(
             command, env={**cluster.build_env(), **environment}, stdin=subprocess.DEVNULL, stdout=out, stderr=out
         )
         try:
             yield process
+        except AssertionError as error:
+            status = "is still running" if process.poll() is None else f"exited with code {process.returncode}"
+            error.add_note(f"zktui maintain {status}. Its output ends with:\n{log.read_text()[-6000:]}")
+            raise
         finally:
             if process.poll() is None:
                 process.kill()
