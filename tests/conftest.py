@@ -61,11 +61,14 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def real_cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[ScenarioCluster]:
     """Four real nodes and three real members in quorum. Skips with the missing requirement if they cannot run."""
     from tests.e2e.scenario_cluster import RealCluster, require_real_nodes
+    from tests.scenarios.waits import wait_for_member_names
 
     require_real_nodes()
     cluster = RealCluster(tmp_path_factory.mktemp("real"))
     try:
-        yield cluster.wait_for_quorum()
+        cluster.wait_for_quorum()
+        wait_for_member_names(cluster)
+        yield cluster
     finally:
         cluster.stop()
 

@@ -17,6 +17,7 @@ from tests.e2e.measure import monitor_ensemble
 from tests.e2e.reboot_runs import assert_no_write_lost
 from tests.e2e.shapes import load_project_manifest, make_tutorial_manifest
 from tests.scenarios.cluster import run_command
+from tests.scenarios.waits import wait_for_member_names
 
 MAX_CHECK_RUNS = 3
 MAX_ELECTION_SECONDS = 3.0
@@ -34,6 +35,7 @@ def tutorial(harness, short_tmp_path):
     redeploy(harness, make_tutorial_manifest(), short_tmp_path / "tutorial.yaml")
     yield harness
     redeploy(harness, load_project_manifest(), short_tmp_path / "project.yaml")
+    wait_for_member_names(harness.cluster)
     harness.kubectl("delete", "configmap/zk-dns", "--ignore-not-found")
 
 

@@ -18,7 +18,7 @@ from tests.scenarios.cluster import CLUSTER_KIND, FAST_HEARTBEAT, ScenarioCluste
 from tests.scenarios.extra_ensembles import NODES, run_kubectl
 from tests.scenarios.faults import DemoFaultInjector, FaultInjector, RbacFaultInjector
 from tests.scenarios.node_work import EmptyNode
-from tests.scenarios.waits import require_kubectl, restore_cluster, wait_for_healthy
+from tests.scenarios.waits import require_kubectl, restore_cluster, wait_for_healthy, wait_for_member_names
 from tests.scenarios.znode_client import ZnodeTestClient
 from zktui.demo.cluster import DemoCluster
 
@@ -128,6 +128,7 @@ def empty_cluster(
         yield real
         run_kubectl(real, "scale", "statefulset/zk", f"--replicas={real.members}")
         wait_for_healthy(real)
+        wait_for_member_names(real)
         return
     started = ScenarioCluster(tmp_path_factory.mktemp("empty"), len(NODES), 0)
     try:

@@ -55,6 +55,24 @@ def wait_for_healthy(cluster: ScenarioCluster) -> Any:
     return document["ensembles"][0]
 
 
+def wait_for_member_names(cluster: ScenarioCluster) -> None:
+    """Wait until the real cluster's DNS has the address of every member of a new ensemble.
+
+    If a member looks up a peer that has no address yet, CoreDNS caches the failure for 30 s. The quorum can form
+    regardless, but until then zktui refuses an eviction with `peer-connections`.
+    """
+    pods = cluster.kubectl("get", "pods", "--selector=app=zk", "-o", "json").json()["items"]
+    addresses = {pod["metadata"]["name"]: pod["status"]["podIP"] for pod in pods}
+
+    def is_resolved(name: str) -> bool:
+        # A pod finds its own name in /etc/hosts.
+        peer = next(other for other in addresses if other != name)
+        result = cluster.kubectl("exec", peer, "--", "getent", "hosts", f"{name}.zk-hs.default.svc.cluster.local")
+        return addresses[name] in result.out.split()
+
+    wait_for("the members' names to resolve", lambda: all(map(is_resolved, addresses)), interval=1.0)
+
+
 def restore_cluster(cluster: ScenarioCluster) -> None:
     """Clear the leftovers of a failed scenario, and wait for three serving members.
 
