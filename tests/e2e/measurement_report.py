@@ -185,26 +185,24 @@ This page shows what draining every node costs a ZooKeeper ensemble and its clie
 ## Method
 
 ```sh
-python -m tests.e2e.measure --shape ours --way headless reboot kubectl   # these two generate this page
-python -m tests.e2e.measure --shape tutorial
+python -m tests.e2e.measure   # generates this page
 ```
 
 The [real cluster](../tests/e2e/README.md) has four nodes, three members of ZooKeeper 3.9, and a PDB with
-`maxUnavailable: 1`. Each node is drained and uncordoned once, with a reboot in between only where the method says so.
-The methods run in turn. The loop drains the nodes in name order, and obeys the PDB. Everything runs on one machine with
-two cores, so compare the rows of a table, not the absolute times. A cell shows the median, and the worst value in
-parentheses if it differs.
+`maxUnavailable: 1`. Each node is drained and uncordoned once. The methods run in turn. The loop drains the nodes in
+name order, and obeys the PDB. Everything runs on one machine with two cores, so compare the rows of a table, not the
+absolute times. A cell shows the median, and the worst value in parentheses if it differs.
 
-Every node also runs a DaemonSet pod, as real nodes do. A deleted member's address then does not respond at all. On an
-otherwise empty node, a connection to it would fail after 3 s. All methods use `--ignore-daemonsets`.
-These figures are from a CoreDNS without a cache. With one, a rejoin can take up to 30 s longer.
+The nodes also run [48 other pods](../tests/e2e/busy_cluster.py), which are created again for each run. Twelve belong to
+DaemonSets, and the rest to six Deployments and a StatefulSet. Four of these workloads have a PDB, and one takes 15 s to
+stop. All methods use `--ignore-daemonsets` and `--delete-emptydir-data`. CoreDNS caches its answers for 30 s.
 
 A monitor that is independent of zktui sends `srvr` to every member ten times a second. A kazoo client with default
 settings creates twenty znodes a second.
 
 | Column | Meaning |
 |---|---|
-| Evictions | Pods that came back with a new UID. |
+| Evictions | ZooKeeper pods that came back with a new UID. |
 | Elections | The increase of the epoch. |
 | Without quorum | Total time with fewer than two members up. No member is up during an election. |
 | Without a leader | Total time in which no member reported that it was the leader. |

@@ -50,7 +50,10 @@ SHAPE_DESCRIPTIONS = {
     TUTORIAL_SHAPE: (
         "This is the same manifest with the tutorial's `ruok` readiness probe, OrderedReady, a headless Service of\n"
         "Ready pods only, the JVM's default DNS caching, and pods that do not linger. A pod can be Ready long before\n"
-        "its server is up, and the PDB then allows the next eviction too early."
+        "its server is up, and the PDB then allows the next eviction too early.\n\n"
+        "As in the tutorial, the liveness probe also runs `echo ruok | nc`. Under load, that command can lose the\n"
+        "reply, and the kubelet then restarts a healthy server. The figures include those restarts, which cause an\n"
+        "outage if they hit the leader or if another member is down. `zktui check` warns about such a probe."
     ),
 }
 
