@@ -9,7 +9,11 @@ from zktui.core.interfaces import ClusterContext, ProbeGap, ProbeSession, ProbeS
 from zktui.operations.drills.storage_recovery import list_unfinished_drills
 
 STORED = Path(__file__).parent / "stored"
-V0_1, V0_2, V0_3, V0_4 = STORED / "4ae89d2", STORED / "0.2.0", STORED / "0.3.0", STORED / "0.4.0"
+V0_1 = STORED / "4ae89d2"
+V0_2 = STORED / "0.2.0"
+V0_3 = STORED / "0.3.0"
+V0_4 = STORED / "0.4.0"
+V0_5 = STORED / "0.5.0"
 STORED_CLUSTER = ClusterContext("zktui-demo", "", "https://cluster.example:6443", "", "default")
 """The cluster on which the stored files were written."""
 

@@ -11,7 +11,17 @@ import pytest
 from msgspec.structs import replace
 
 from tests.golden.compare import parse_documents
-from tests.golden.samples import STORED, STORED_CLUSTER, V0_1, V0_2, V0_3, V0_4, read_object, read_unfinished_drill
+from tests.golden.samples import (
+    STORED,
+    STORED_CLUSTER,
+    V0_1,
+    V0_2,
+    V0_3,
+    V0_4,
+    V0_5,
+    read_object,
+    read_unfinished_drill,
+)
 from tests.ui.fakes import FakeWorld
 from tests.unit.stored_files import RELEASED_DIR
 from tests.unit.stored_files import STORED_JOURNALS_DIR as V1_JOURNALS
@@ -43,12 +53,13 @@ from zktui.znodes.transfer.export_format import encode_record
 
 STATE = "state/zktui"
 CONFIG = "config/zktui/config.toml"
+UNDONE_EDITS = ("20261225-224000", "20261227-132650", "20261229-183549", "20261231-164728", "20270102-002745")
 JOURNALS = [
     file
     for file in (*STORED.rglob("*.jsonl"), *V1_JOURNALS.glob("*.jsonl"))
     if ".report" not in file.name and file.parent.name not in ("exports", "znodes")
 ]
-for_each_release = pytest.mark.parametrize("release", [V0_1, V0_2, V0_3, V0_4], ids=lambda release: release.name)
+for_each_release = pytest.mark.parametrize("release", [V0_1, V0_2, V0_3, V0_4, V0_5], ids=lambda release: release.name)
 
 
 def load(file):
@@ -102,6 +113,24 @@ def assert_record_is_read(stored):
             "outcome": work.outcome,
         }
 
+    def encode_agent(agent):
+        return {
+            "namespace": agent.namespace,
+            "name": agent.name,
+            "containerId": agent.container_id,
+            "bootId": agent.boot_id,
+            "startedAt": agent.started_at,
+            "exitsAfter": agent.exits_after,
+        }
+
+    def encode_pools(pools):
+        return {
+            "nodes": {"cutoff": pools.nodes.cutoff, "recent": sorted(pools.nodes.recent)},
+            "deleted": pools.deleted,
+            "taints": {pool: sorted(keys) for pool, keys in pools.taints.items()},
+            "accepted": sorted(pools.accepted),
+        }
+
     def encode_baseline(baseline):
         workloads = [
             {
@@ -113,7 +142,13 @@ def assert_record_is_read(stored):
             }
             for w in baseline.workloads
         ]
-        return {"pool": baseline.pool, "workloads": workloads}
+        return {
+            "pool": baseline.pool,
+            "workloads": workloads,
+            "agents": list(map(encode_agent, baseline.agents)),
+            "broken": None if baseline.broken is None else list(map(encode_agent, baseline.broken)),
+            "taints": None if baseline.taints is None else sorted(baseline.taints),
+        }
 
     def encode_node(node):
         return {
@@ -141,6 +176,7 @@ def assert_record_is_read(stored):
         "nodes": list(map(encode_node, record.nodes)),
         "options": _encode_options(options),
         "work": {"exec": options.exec is not None, "until": options.until, "timeout": options.hold_timeout},
+        "checks": {"pools": record.pools and encode_pools(record.pools)},
         "sent": sorted(record.evicted),
         "doing": list(record.intent or ()),
         "note": record.note,
@@ -152,7 +188,7 @@ def assert_record_is_read(stored):
     assert restrict(actual, stored) == {key: value for key, value in stored.items() if key != "v"}
 
 
-@for_each_file(JOURNALS, 70)
+@for_each_file(JOURNALS, 100)
 def test_journal(file):
     events = read_journal(file)
     assert list(map(to_json, events)) == load(file)
@@ -208,6 +244,22 @@ def locate_printed_report(release, run, name):
         locate_printed_report(V0_4, "20261231-164354-71a1", "exec-failed"),
         locate_printed_report(V0_4, "20261231-164418-cca4", "exec-stopped"),
         locate_printed_report(V0_4, "20261231-164447-b321", "checks-killed"),
+        locate_saved_report(V0_5, "20270102-001951-9766", "finished"),
+        locate_saved_report(V0_5, "20270102-002027-0950", "resumed"),
+        locate_saved_report(V0_5, "20270102-002106-b34a", "exec-resumed"),
+        locate_saved_report(V0_5, "20270102-002144-195e", "exec-aborted"),
+        locate_saved_report(V0_5, "20270102-002250-8315", "checks-resumed"),
+        locate_saved_report(V0_5, "20270102-002329-d645", "agents-resumed"),
+        locate_saved_report(V0_5, "20270102-002430-4167", "batch-resumed"),
+        locate_saved_report(V0_5, "20270102-002809-edb3", "replace-resumed"),
+        locate_printed_report(V0_5, "20270102-002027-0950", "unfinished"),
+        locate_printed_report(V0_5, "20270102-002106-b34a", "exec-killed"),
+        locate_printed_report(V0_5, "20270102-002144-195e", "exec-failed"),
+        locate_printed_report(V0_5, "20270102-002214-cba6", "exec-stopped"),
+        locate_printed_report(V0_5, "20270102-002250-8315", "checks-killed"),
+        locate_printed_report(V0_5, "20270102-002329-d645", "agents-killed"),
+        locate_printed_report(V0_5, "20270102-002430-4167", "batch-killed"),
+        locate_printed_report(V0_5, "20270102-002809-edb3", "replace-killed"),
     ],
 )
 def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsys):
@@ -227,7 +279,7 @@ def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsy
     assert print_report("text").splitlines()[0] == report.with_suffix(".md").read_text("utf-8").splitlines()[0]
 
 
-@for_each_file(STORED.rglob("lease-*.json"), 38)
+@for_each_file(STORED.rglob("lease-*.json"), 53)
 def test_lease(file):
     (stored,) = load(file)
     del stored["metadata"]["creationTimestamp"]  # The API server owns it.
@@ -239,7 +291,7 @@ def test_lease(file):
     assert parse_operation_kind(lease.holder) is kinds.get(file.stem)
 
 
-@pytest.mark.parametrize("release", [V0_3, V0_4], ids=lambda release: release.name)
+@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5], ids=lambda release: release.name)
 def test_lease_history(release):
     lease = read_object(LEASES, release / "cluster/lease-checks-killed.json")
     stored = json.loads(lease.annotations[HISTORY_ANNOTATION])
@@ -262,6 +314,13 @@ def test_lease_history(release):
         ("0.4.0/cluster/node-exec-killed.json", "20261231-164324-ce0d", True),
         ("0.4.0/cluster/node-exec-failed.json", "20261231-164354-71a1", False),
         ("0.4.0/cluster/node-checks-killed.json", "20261231-164447-b321", True),
+        ("0.5.0/cluster/node-cordoned.json", "20270102-002027-0950", True),
+        ("0.5.0/cluster/node-exec-killed.json", "20270102-002106-b34a", True),
+        ("0.5.0/cluster/node-exec-failed.json", "20270102-002144-195e", False),
+        ("0.5.0/cluster/node-checks-killed.json", "20270102-002250-8315", True),
+        ("0.5.0/cluster/node-agents-killed.json", "20270102-002329-d645", True),
+        ("0.5.0/cluster/node-batch-killed.json", "20270102-002430-4167", False),
+        ("0.5.0/cluster/node-replace-killed.json", "20270102-002809-edb3", False),
     ],
 )
 def test_cordoned_node(file, run, keep_node):
@@ -304,20 +363,20 @@ def test_storage_drill(release, tmp_path):
     assert list_unfinished_drills(release / STATE, STORED_CLUSTER) == ()
 
 
-@for_each_file([*RELEASED_DIR.glob("exports/*"), *STORED.glob("*/exports/*")], 6)
+@for_each_file([*RELEASED_DIR.glob("exports/*"), *STORED.glob("*/exports/*")], 7)
 def test_znode_export(file):
     _header, *stored, _end = load(file)
     with load_export(str(file)) as records:
         assert [encode_record(records.get(row["path"])) for row in stored] == stored
 
 
-@for_each_file([*RELEASED_DIR.glob("znodes/*.jsonl"), *STORED.rglob("znodes/*.jsonl")], 34)
+@for_each_file([*RELEASED_DIR.glob("znodes/*.jsonl"), *STORED.rglob("znodes/*.jsonl")], 40)
 def test_znode_undo_file(file):
     header, *rows = load(file)
     (backup,) = (backup for backup in list_backups(file.parents[1]) if backup.file == file)
     assert (backup.ensemble_id, backup.description) == (header["place"], header["what"])
     assert backup.created_at == header["at"]
-    assert backup.undone == (file.stem in ("20261225-224000", "20261227-132650", "20261229-183549", "20261231-164728"))
+    assert backup.undone == (file.stem in UNDONE_EDITS)
     entries = list(read_entries(backup))
     assert list(map(_encode_entry, entries)) == [row for row in rows if "do" in row]
     assert [[entry.path, entry.revision] for entry in entries] == [mark for row in rows for mark in row.get("made", ())]
@@ -349,8 +408,8 @@ def test_configuration(release):
 
 @pytest.mark.parametrize(
     ("release", "bookmark", "lesson"),
-    [(V0_1, "/aaa", 2), (V0_2, "/app", 3), (V0_3, "/app", 1), (V0_4, "/app", 1)],
-    ids=[V0_1.name, V0_2.name, V0_3.name, V0_4.name],
+    [(V0_1, "/aaa", 2), (V0_2, "/app", 3), (V0_3, "/app", 1), (V0_4, "/app", 1), (V0_5, "/app", 1)],
+    ids=[V0_1.name, V0_2.name, V0_3.name, V0_4.name, V0_5.name],
 )
 async def test_bookmarks_theme_and_lesson(release, bookmark, lesson, tmp_path):
     folder = shutil.copytree(release / STATE, tmp_path / "zktui")

@@ -1,4 +1,4 @@
-"""Checks that the --exec runs that earlier releases left are found and resumed, on a simulated cluster."""
+"""Checks that the unfinished runs that earlier releases left are found and resumed, on a simulated cluster."""
 
 import json
 import shutil
@@ -6,7 +6,7 @@ import shutil
 import pytest
 from msgspec.structs import replace
 
-from tests.golden.samples import STORED_CLUSTER, V0_2, V0_3, V0_4, read_object
+from tests.golden.samples import STORED_CLUSTER, V0_2, V0_3, V0_4, V0_5, read_object
 from tests.unit.maintenance.engine.helpers import wait_for_run_end
 from tests.unit.maintenance.engine.work_helpers import (
     advance_time,
@@ -16,20 +16,22 @@ from tests.unit.maintenance.engine.work_helpers import (
     read_record,
     resume_by_id,
 )
-from tests.unit.maintenance.sim.controllers import EPOCH
+from tests.unit.maintenance.sim.controllers import EPOCH, SimPod
 from tests.unit.maintenance.sim.workloads import add_workload
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.cli.handlers.unfinished import UnfinishedOverview
 from zktui.cli.handlers.where import build_overview_document
 from zktui.clients.kube.api.resources import LEASES, NODES
 from zktui.core.interfaces.clock import SystemClock
+from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus
+from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import STATE_ANNOTATION, RunStatus
 from zktui.maintenance.state.exec_process import ShellLauncher
 
 HOLDER = "operator@workstation/1"
 WORDING_KEYS = ("message", "next", "byHand")
-for_each_release = pytest.mark.parametrize("release", [V0_2, V0_3, V0_4], ids=lambda release: release.name)
+for_each_release = pytest.mark.parametrize("release", [V0_2, V0_3, V0_4, V0_5], ids=lambda release: release.name)
 
 
 def read_stored_run(release, name):
@@ -64,13 +66,14 @@ def restore_cluster(release, name, tmp_path):
     free = iter(sorted(world.nodes.keys() - {node.name, *places.values()}, reverse=True))
     for member in ("zk-0", "zk-1", "zk-2"):
         world.find_pod(member).node = places.get(member) or next(free)
-    _, moved = members[0]
-    for pod in [pod for pod in world.pods.values() if pod.node == node.name or not pod.name.startswith("zk-")]:
-        del world.pods[pod.uid]  # the stored cluster had no other workloads
+    _, first_member = members[0]
+    stored_uid = first_member.get("successor", first_member["uid"])
+    for pod in [pod for pod in world.pods.values() if not pod.is_member]:
+        del world.pods[pod.uid]  # a test adds the other pods that its run had
 
     def replace_uids(text):
         text = text.replace(state["ensembles"][0][2], world.get_statefulset().uid)
-        return text.replace(moved["successor"], world.find_pod(moved["pod"]).uid)
+        return text.replace(stored_uid, world.find_pod(first_member["pod"]).uid)
 
     for journal in folder.glob("runs/*.jsonl"):
         journal.write_text(replace_uids(journal.read_text("utf-8")), "utf-8")
@@ -143,7 +146,7 @@ async def test_failed_run_retries_the_stored_command(release, tmp_path, capsys):
     assert started == {(node, 2): f"./patch-node.sh {node}"}
 
 
-@pytest.mark.parametrize("release", [V0_3, V0_4], ids=lambda release: release.name)
+@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5], ids=lambda release: release.name)
 async def test_killed_run_checks_the_workload_that_it_evicted(release, tmp_path, capsys):
     harness = restore_cluster(release, "checks-killed", tmp_path)
     _, node = read_stored_run(release, "checks-killed")
@@ -152,6 +155,55 @@ async def test_killed_run_checks_the_workload_that_it_evicted(release, tmp_path,
     engine = await resume(harness)
     await assert_finishes(harness, node, capsys)
     assert "ReplicaSet apps/web has 0 of 1 Ready pods" in engine.run.message
+
+
+async def test_killed_run_waits_for_the_daemonset_that_it_recorded(tmp_path):
+    harness = restore_cluster(V0_5, "agents-killed", tmp_path)
+    _, node = read_stored_run(V0_5, "agents-killed")
+    reboot(harness, node)
+
+    engine = await resume(harness)
+    await advance_time(harness, 30)
+
+    assert is_cordoned(harness, node)
+    (agents,) = (result for result in engine.run.node.checks if result.check is NodeCheck.AGENTS)
+    assert agents.status is CheckStatus.UNMET
+    assert "apps/agent" in agents.detail
+
+
+async def test_run_killed_in_a_batch_evicts_the_remaining_pods_and_then_the_member(tmp_path):
+    harness = restore_cluster(V0_5, "batch-killed", tmp_path)
+    _, node = read_stored_run(V0_5, "batch-killed")
+    stored_pods = json.loads((V0_5 / "cluster/pods-batch-killed.json").read_text("utf-8"))["items"]
+    remaining = [pod["metadata"] for pod in stored_pods if pod["metadata"]["namespace"] == "apps"]
+    add_workload(harness.world, name="web", creates_pods=False)
+    for pod in remaining:
+        harness.world.add_pod(SimPod(pod["name"], pod["uid"], node, is_member=False, owner_name="web", running_at=-99))
+    member = harness.world.find_pod("zk-0")
+
+    await resume(harness)
+    run = await wait_for_run_end(harness)
+
+    assert (run.status, is_cordoned(harness, node)) == (RunStatus.DONE, False)
+    assert [pod.uid for pod in harness.world.evicted] == [*(pod["uid"] for pod in remaining), member.uid]
+
+
+async def test_killed_replacement_runs_its_command_only_for_the_remaining_node(tmp_path):
+    harness = restore_cluster(V0_5, "replace-killed", tmp_path)
+    first, second = (node["node"] for node in read_record(harness)["nodes"])
+
+    async def replace_node(name):
+        harness.world.delete_node(name, replaced=True)
+        return 0
+
+    harness.launcher.script = replace_node
+    await resume(harness)
+    await advance_time(harness)
+    assert is_cordoned(harness, first)
+
+    await replace_node(first)
+    run = await wait_for_run_end(harness)
+    assert (run.status, list_started(harness)) == (RunStatus.DONE, [second])
 
 
 @for_each_release
