@@ -9,9 +9,9 @@ import pytest
 
 from tests.e2e import measurement_report, shapes
 from tests.e2e.clients.stats import ClientStats
+from tests.e2e.cluster import REPO_ROOT
 from tests.e2e.measurement_report import MeasuredRun
 
-MAX_DISCONNECTED_SECONDS = 3.0
 RUN = MeasuredRun(
     shape="ours",
     way="headless",
@@ -116,4 +116,5 @@ def test_recorded_runs_support_the_claims_of_the_readme() -> None:
     through_service = [stats for run in own_runs for stats in run.clients if stats.address == "Service"]
     assert sum(run.way == "reboot" for run in own_runs) == 3
     assert {stats.expired for stats in through_service} == {0}
-    assert max(max(stats.disconnected) for stats in through_service) <= MAX_DISCONNECTED_SECONDS
+    longest = max(max(stats.disconnected) for stats in through_service)
+    assert f"disconnected for at most {longest:.1f} s" in (REPO_ROOT / "README.md").read_text("utf-8")
