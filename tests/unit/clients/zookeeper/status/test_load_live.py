@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from contextlib import asynccontextmanager
-from statistics import mean
+from statistics import fmean, mean
 
 import pytest
 
@@ -97,6 +97,11 @@ def measure_rate_before(samples, client):
     return mean(client.measure_rate(sample.at - RATE_SECONDS - POLL_SECONDS, sample.at) for sample in samples)
 
 
+def average_latency(loads):
+    """Weight each interval by its writes, as the client's own mean does. On a busy machine, their lengths vary."""
+    return fmean([load.latency for load in loads], weights=[load.writes.count for load in loads])
+
+
 @pytest.mark.parametrize("source", ["mntr", "AdminServer"])
 @pytest.mark.parametrize("provider", ["default", "Prometheus"])
 async def test_figures_agree_with_the_clients(distribution, tmp_path, source, provider, record_property):
@@ -118,9 +123,13 @@ async def test_figures_agree_with_the_clients(distribution, tmp_path, source, pr
             meter = ClientMeter(harness.members)
             await meter.read(harness.history)
             since = time.monotonic()
-            first_start, _ = harness.get_interval(follower)
-            await harness.stutter(leader, 24)
-            last_start, end = harness.get_interval(follower)
+            by_interval = {}
+            for _ in range(24):
+                await harness.stutter(leader, 1)
+                load = harness.history.measure(time.monotonic()).get_member(follower.name)
+                by_interval[harness.get_interval(follower)] = load
+            first_start, _ = min(by_interval)
+            last_start, end = max(by_interval)
 
             samples = harness.list_samples(since)
             loads = [sample.get_member(follower.name) for sample in samples]
@@ -128,7 +137,7 @@ async def test_figures_agree_with_the_clients(distribution, tmp_path, source, pr
             write_rate = measure_rate_before(samples, writer)
             busiest_path = harness.history.list_paths(time.monotonic())[0]
             figures = {
-                "latency": (mean(load.latency for load in loads), writer.measure_milliseconds(first_start, end)),
+                "latency": (average_latency(by_interval.values()), writer.measure_milliseconds(first_start, end)),
                 "requests": (mean(load.request_rate for load in loads), read_rate + write_rate),
                 "writes": (mean(sample.write_rate for sample in samples), write_rate),
                 "path": (busiest_path.read_rate, reader.measure_rate(last_start, end)),
