@@ -185,13 +185,15 @@ This page shows what draining every node costs a ZooKeeper ensemble and its clie
 ## Method
 
 ```sh
-python -m tests.e2e.measure   # generates this page
+python -m tests.e2e.measure   # these two generate this page
+python -m tests.e2e.measure --shape ours --way reboot
 ```
 
 The [real cluster](../tests/e2e/README.md) has four nodes, three members of ZooKeeper 3.9, and a PDB with
-`maxUnavailable: 1`. Each node is drained and uncordoned once. The methods run in turn. The loop drains the nodes in
-name order, and obeys the PDB. Everything runs on one machine with two cores, so compare the rows of a table, not the
-absolute times. A cell shows the median, and the worst value in parentheses if it differs.
+`maxUnavailable: 1`. Each node is drained and uncordoned once, with a reboot in between only where the method says so.
+The methods without reboots run in turn. The loop drains the nodes in name order, and obeys the PDB. Everything runs on
+one machine with two cores, so compare the rows of a table, not the absolute times. A cell shows the median, and the
+worst value in parentheses if it differs.
 
 The nodes also run [48 other pods](../tests/e2e/busy_cluster.py), which are created again for each run. Twelve belong to
 DaemonSets, and the rest to six Deployments and a StatefulSet. Four of these workloads have a PDB, and one takes 15 s to
