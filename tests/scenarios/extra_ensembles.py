@@ -15,7 +15,7 @@ from tests.e2e.measure import monitor_ensemble
 from tests.e2e.quorum_stats import QuorumStats
 from tests.scenarios.cluster import CLUSTER_KIND, CommandResult, ScenarioCluster, wait_for
 from tests.scenarios.shapes import Shape
-from tests.scenarios.waits import clear_leftovers
+from tests.scenarios.waits import clear_leftovers, wait_for_member_names
 
 NODES = ("node-1", "node-2", "node-3", "node-4")
 EXIT_NO_GO = 3
@@ -69,6 +69,8 @@ def deploy_shape(cluster: ScenarioCluster, shape: Shape, folder: Path) -> Iterat
 
     try:
         apply_shape(shape, min(3, shape.members))
+        if CLUSTER_KIND == "real" and shape.members > 1:
+            wait_for_member_names(cluster, shape.name, shape.selector)
         yield apply_shape
     finally:
         leftovers = clear_leftovers(cluster)

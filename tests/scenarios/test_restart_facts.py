@@ -141,7 +141,8 @@ def test_pod_security_that_was_enforced_later_stops_whatever_replaces_a_pod(empt
             result = run_zktui(cluster, shape, *command)
             assert result.code == EXIT_NO_GO and "--acknowledge pod-rejected" in result.out + result.err, result
         assert list_uids(cluster, shape) == uids
-        assert wait_for_plan(cluster, shape, node, *flags, "--acknowledge", "pod-rejected")["go"]
+        plan = wait_for_plan(cluster, shape, node, *flags, "--acknowledge", "pod-rejected")
+        assert plan["go"], json.dumps(plan["findings"])
 
 
 TWO_HOURS_AHEAD = """

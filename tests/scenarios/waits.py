@@ -55,22 +55,32 @@ def wait_for_healthy(cluster: ScenarioCluster) -> Any:
     return document["ensembles"][0]
 
 
-def wait_for_member_names(cluster: ScenarioCluster) -> None:
+def wait_for_member_names(cluster: ScenarioCluster, namespace: str = "default", selector: str = "app=zk") -> None:
     """Wait until the real cluster's DNS has the address of every member of a new ensemble.
 
     If a member looks up a peer that has no address yet, CoreDNS caches the failure for 30 s. The quorum can form
     regardless, but until then zktui refuses an eviction with `peer-connections`.
     """
-    pods = cluster.kubectl("get", "pods", "--selector=app=zk", "-o", "json").json()["items"]
-    addresses = {pod["metadata"]["name"]: pod["status"]["podIP"] for pod in pods}
+    pods = cluster.kubectl("-n", namespace, "get", "pods", "-l", selector, "-o", "json").json()["items"]
 
-    def is_resolved(name: str) -> bool:
+    def is_resolved(pod: Any) -> bool:
         # A pod finds its own name in /etc/hosts.
-        peer = next(other for other in addresses if other != name)
-        result = cluster.kubectl("exec", peer, "--", "getent", "hosts", f"{name}.zk-hs.default.svc.cluster.local")
-        return addresses[name] in result.out.split()
+        peer = next(other for other in pods if other is not pod)
+        server = next(container for container in peer["spec"]["containers"] if "zookeeper" in container["image"])
+        lookup = ("getent", "hosts", f"{get_host_name(pod)}.{namespace}.svc.cluster.local")
+        result = cluster.kubectl("-n", namespace, "exec", peer["metadata"]["name"], "-c", server["name"], "--", *lookup)
+        return pod["status"]["podIP"] in result.out.split()
 
-    wait_for("the members' names to resolve", lambda: all(map(is_resolved, addresses)), interval=1.0)
+    wait_for("the members' names to resolve", lambda: all(map(is_resolved, pods)), interval=1.0)
+
+
+def get_host_name(pod: Any) -> str:
+    """Return a member's DNS name within its namespace. In the tests, a Deployment has a Service of the same name."""
+    name = pod["metadata"]["name"]
+    if subdomain := pod["spec"].get("subdomain"):
+        return f"{name}.{subdomain}"
+    deployment, _template_hash, _suffix = name.rsplit("-", 2)
+    return deployment
 
 
 def restore_cluster(cluster: ScenarioCluster) -> None:
