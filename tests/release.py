@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
-RELEASE = "a029e5f4"
-"""The last release, 0.4.0."""
+RELEASE = "ca7e9112"
+"""The last release, 0.5.0."""
+RELEASE_WITHOUT_LOAD = "a029e5f4"
+"""Release 0.4.0, the last that does not collect load figures."""
 FIRST_RELEASE_WITH_CHECKS = "97c2fd1a"
 """Release 0.3.0, the first that reads format 3 of the Lease."""
 RELEASE_WITHOUT_CHECKS = "46ae3541"
@@ -18,7 +20,7 @@ RELEASE_WITHOUT_EXEC = "4ae89d2"
 CHECKOUT = Path(__file__).parents[1]
 
 
-def extract_release(folder: Path, commit: str = RELEASE) -> Path:
+def extract_release(folder: Path, commit: str) -> Path:
     """Write the release's package into the folder, and return the folder. Skip in a clone without that commit."""
     archive = subprocess.run(["git", "archive", commit, "zktui"], cwd=CHECKOUT, capture_output=True, check=False)
     if archive.returncode:

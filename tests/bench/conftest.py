@@ -74,15 +74,21 @@ def other_tools(page: ResultsPage) -> tools.OtherTools:
     return built
 
 
-@pytest.fixture(scope="session")
-def sources(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
+@pytest.fixture(scope="module")
+def baseline() -> str:
+    """The released commit to compare with. A module can override it."""
+    return RELEASE
+
+
+@pytest.fixture(scope="module")
+def sources(tmp_path_factory: pytest.TempPathFactory, baseline: str) -> dict[str, Path]:
     """The source directory of each version, byte-compiled. Both run with this interpreter and its libraries."""
-    released = extract_release(tmp_path_factory.mktemp("release"))
+    released = extract_release(tmp_path_factory.mktemp("release"), baseline)
     for source in (CHECKOUT, released):
         subprocess.run([sys.executable, "-m", "compileall", "-q", source / "zktui"], check=True)
         locate = [sys.executable, "-c", "import zktui; print(zktui.__file__)"]
         assert Path(subprocess.check_output(locate, env=build_import_env(source), text=True)).is_relative_to(source)
-    return {"checkout": CHECKOUT, RELEASE: released}
+    return {"checkout": CHECKOUT, baseline: released}
 
 
 @pytest.fixture(autouse=True)

@@ -13,7 +13,7 @@ from tests.bench import tools
 from tests.bench.costs import measure_idle
 from tests.bench.screen import make_failure_check, wait_for_stable_quorum
 from tests.bench.terminal import TerminalProgram
-from tests.release import RELEASE, build_import_env
+from tests.release import RELEASE_WITHOUT_LOAD, build_import_env
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import wait_for
 from tests.scenarios.latency_proxy import LatencyProxy
@@ -35,6 +35,12 @@ def list_uids(api):
     return [pod["metadata"]["uid"] for pod in api.get(PODS)["items"]]
 
 
+@pytest.fixture(scope="module")
+def baseline():
+    """Comparing with this release shows what it costs to collect the load figures."""
+    return RELEASE_WITHOUT_LOAD
+
+
 @pytest.fixture
 def api(small_cluster):
     with closing(RawApiClient(small_cluster.kubeconfig)) as client:
@@ -51,7 +57,7 @@ def steady_load(api):
         yield
 
 
-def test_cpu_under_load(small_cluster, other_tools, sources, page):
+def test_cpu_under_load(small_cluster, other_tools, sources, baseline, page):
     env = tools.build_env(small_cluster)
     cpu = defaultdict(list)
     for version in [*sources] * page.get_rounds(ROUNDS):
@@ -60,7 +66,7 @@ def test_cpu_under_load(small_cluster, other_tools, sources, page):
     k9s = other_tools.k9s
     if not isinstance(k9s, str):
         k9s = measure_idle(TerminalProgram([str(k9s)], env), tools.shows_pods, tools.CTRL_C).cpu
-    page.add(SECTION, "CPU of the main screen", "%", cpu["checkout"], {"k9s": k9s, RELEASE: cpu[RELEASE]})
+    page.add(SECTION, "CPU of the main screen", "%", cpu["checkout"], {"k9s": k9s, baseline: cpu[baseline]})
 
     program = TerminalProgram(tools.ZKTUI_COMMAND, env, columns=160)
     program.wait("the members", tools.shows_roles)
@@ -69,7 +75,7 @@ def test_cpu_under_load(small_cluster, other_tools, sources, page):
     page.add(SECTION, "CPU of the dashboard", "%", dashboard.cpu, {"k9s": k9s})
 
 
-def test_killed_member_over_slow_link(small_cluster, api, sources, page, tmp_path):
+def test_killed_member_over_slow_link(small_cluster, api, sources, baseline, page, tmp_path):
     """Both versions watch the same kills, each over a link of its own."""
     seconds = defaultdict(list)
     rng = random.Random(1)
@@ -101,4 +107,4 @@ def test_killed_member_over_slow_link(small_cluster, api, sources, page, tmp_pat
             api.delete(f"{PODS}/{follower}")
             wait_for("the pod to go", lambda uid=uid: uid not in list_uids(api))
             small_cluster.wait_for_quorum()
-    page.add(SECTION, "Killed member shown over the slow link", "s", seconds["checkout"], {RELEASE: seconds[RELEASE]})
+    page.add(SECTION, "Killed member shown over the slow link", "s", seconds["checkout"], {baseline: seconds[baseline]})

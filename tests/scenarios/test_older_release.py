@@ -15,6 +15,7 @@ from tests.release import (
     RELEASE,
     RELEASE_WITHOUT_CHECKS,
     RELEASE_WITHOUT_EXEC,
+    RELEASE_WITHOUT_LOAD,
     build_import_env,
     extract_release,
 )
@@ -28,11 +29,13 @@ pytestmark = pytest.mark.no_nodes
 
 Release = Callable[..., CommandResult]
 VERSIONS = {
-    RELEASE: "0.4.0",
+    RELEASE: "0.5.0",
+    RELEASE_WITHOUT_LOAD: "0.4.0",
     FIRST_RELEASE_WITH_CHECKS: "0.3.0",
     RELEASE_WITHOUT_CHECKS: "0.2.0",
     RELEASE_WITHOUT_EXEC: "0.1.0",
 }
+RELEASES_WITH_CHECKS = [RELEASE, RELEASE_WITHOUT_LOAD, FIRST_RELEASE_WITH_CHECKS]
 
 
 @pytest.fixture(scope="module")
@@ -73,7 +76,7 @@ def assert_reports_done(release: Release, api: RawApiClient, empty_node: EmptyNo
     assert empty_node.name in report.out
 
 
-@pytest.mark.parametrize("commit", [RELEASE, FIRST_RELEASE_WITH_CHECKS, RELEASE_WITHOUT_CHECKS])
+@pytest.mark.parametrize("commit", [*RELEASES_WITH_CHECKS, RELEASE_WITHOUT_CHECKS])
 def test_release_resumes_killed_run_without_repeating_its_command(
     release: Release, cluster: ScenarioCluster, api: RawApiClient, empty_node: EmptyNode, gated: GatedCommand
 ) -> None:
@@ -87,7 +90,7 @@ def test_release_resumes_killed_run_without_repeating_its_command(
     assert_reports_done(release, api, empty_node)
 
 
-@pytest.mark.parametrize("commit", [RELEASE, FIRST_RELEASE_WITH_CHECKS])
+@pytest.mark.parametrize("commit", RELEASES_WITH_CHECKS)
 def test_release_resumes_killed_run_that_owes_a_node_check(
     release: Release, api: RawApiClient, empty_node: EmptyNode, gated: GatedCommand
 ) -> None:
@@ -116,7 +119,7 @@ def test_release_refuses_killed_run_that_owes_a_node_check(
     assert_can_start(release, empty_node)
 
 
-@pytest.mark.parametrize("commit", [RELEASE, FIRST_RELEASE_WITH_CHECKS, RELEASE_WITHOUT_CHECKS])
+@pytest.mark.parametrize("commit", [*RELEASES_WITH_CHECKS, RELEASE_WITHOUT_CHECKS])
 def test_release_retries_failed_command(
     release: Release, empty_node: EmptyNode, gated: GatedCommand, tmp_path: Path
 ) -> None:
