@@ -243,14 +243,14 @@ def test_second_drain_keeps_the_work_and_restarts_its_timeout():
 
 @for_each(
     {
-        "new boot ID ready_pods for --until rebooted": (rebooted(REBOOTING), True),
+        "new boot ID counts for --until rebooted": (rebooted(REBOOTING), True),
         "new boot ID does not count without --until": (rebooted(SUCCEEDED), False),
         "boot ID does not count without an old one": (rebooted(REBOOTING).at(work=NodeWork()), False),
         "boot ID of a recreated Node does not count": (
             REBOOTING.at(health=NodeHealth(OLD_BOOT, NEW_BOOT, gone=True)),
             False,
         ),
-        "deletion ready_pods for --until replaced": (DELETED, True),
+        "deletion counts for --until replaced": (DELETED, True),
         "reboot does not count for --until replaced": (rebooted(REPLACING), False),
     }
 )
