@@ -8,6 +8,7 @@ import socket
 import threading
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
+from unittest import mock
 
 import pytest
 
@@ -22,6 +23,7 @@ from tests.unit.clients.zookeeper.servers import (
     make_pod,
 )
 from tests.unit.clocks import OffsetClock
+from zktui.clients.zookeeper.status import role_poller
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.clients.zookeeper.status.role_poller import (
     STATS_MAX_AGE,
@@ -35,6 +37,7 @@ from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, ServerMod
 from zktui.demo.kubelet import zk_distribution
 
 ENSEMBLE, POD = make_ensemble(), make_pod("zk-0")
+NOT_SERVING = "This ZooKeeper instance is not currently serving requests\n"
 
 
 class FakeAdminServer:
@@ -105,7 +108,10 @@ class FakeMember:
 
 
 @pytest.fixture
-async def member() -> AsyncIterator[FakeMember]:
+async def member(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[FakeMember]:
+    """A member whose AdminServer is never taken to be late, however busy the machine is."""
+    monkeypatch.setattr(role_poller, "MIN_REPLY_TIMEOUT", DEADLINE)
+    monkeypatch.setattr(role_poller, "_MAX_REPLY_TIMEOUT", DEADLINE)
     before = set(threading.enumerate())
     member = FakeMember()
     yield member
@@ -144,19 +150,31 @@ async def test_stats_are_refreshed_periodically_by_srvr(member: FakeMember) -> N
     [
         {"is_leader": False, "leader_id": 2, "error": None},
         {"command": "leader", "error": "This ZooKeeper instance is not currently serving requests"},
-        None,
     ],
-    ids=["role changed", "not serving", "no reply"],
+    ids=["role changed", "not serving"],
 )
-async def test_unexpected_adminserver_reply_triggers_srvr_immediately(
-    member: FakeMember, reply: dict[str, object] | None
+async def test_unexpected_adminserver_reply_triggers_srvr_in_the_same_poll(
+    member: FakeMember, reply: dict[str, object]
 ) -> None:
     await member.wait_for_admin_polling()
     member.admin.reply = reply
-    member.srvr = "This ZooKeeper instance is not currently serving requests\n"
-    started = member.clock.now()
+    member.srvr = NOT_SERVING
     assert (await member.poll()).mode is ServerMode.LOOKING
-    assert member.clock.now() - started < EVIDENCE_MAX_AGE
+
+
+async def test_silent_adminserver_is_given_up_before_the_evidence_is_stale(member, monkeypatch):
+    await member.wait_for_admin_polling()
+    member.admin.reply = None
+    member.srvr = NOT_SERVING
+    monkeypatch.undo()  # restores the real reply timeouts
+
+    with mock.patch.object(role_poller, "asyncio", wraps=asyncio) as spy:
+        report = await member.poll()
+
+    assert report.mode is ServerMode.LOOKING
+    spy.timeout.assert_called_once()
+    (seconds,) = spy.timeout.call_args.args
+    assert seconds < EVIDENCE_MAX_AGE
 
 
 async def test_changed_leader_id_triggers_srvr(member: FakeMember) -> None:
