@@ -12,6 +12,8 @@ PYTEST := $(PY) -m pytest -n auto --dist loadfile
 FAST := (not (cluster or slow) or smoke) and not explore
 UNIT := not (cluster or slow or explore or heavy)
 ALL := not (e2e or tour or bench or packages)
+E2E := (e2e and not weekly) or real or e2e_smoke
+E2E_FULL := e2e or (scenario and not no_nodes)
 VERSION := $(shell sed -n 's/^__version__ = "\(.*\)"/\1/p' zktui/__init__.py)
 RELEASE_FILES := $(addprefix dist/zktui-$(VERSION),.tar.gz -py3-none-any.whl -image.tar.gz)
 
@@ -91,16 +93,15 @@ format: $(VENV)/.dev ## format the code with ruff
 	@$(VENV)/bin/ruff format zktui scripts tests
 	@$(VENV)/bin/ruff check --fix zktui scripts tests
 
-E2E := $(PY) -m pytest -n 2 --dist loadgroup --no-loadscope-reorder
 # Exit code 75 means that this machine cannot run a part. The build prints why, and that part's tests are skipped.
-e2e: test-tools $(VENV)/.dev zookeeper ## the same scenarios on a real Kubernetes built here (NODES=kwok: only those that need no kubelet)
+e2e: test-tools $(VENV)/.dev zookeeper ## tests on a real Kubernetes built here (FULL=1: also the weekly ones; NODES=kwok: only those that need no kubelet)
 ifeq ($(NODES),kwok)
 	@$(PY) -m tests.e2e build --nodes kwok
 	@ZKTUI_NODES=kwok ZKTUI_CLUSTER=kwok $(PY) -m pytest -m "e2e or kwok" $(ARGS)
 else
 	@$(PY) -m tests.e2e build --nodes kwok || [ $$? = 75 ]
 	@{ $(PY) -m tests.e2e build && $(PY) -m tests.e2e.zktui_image; } || [ $$? = 75 ]
-	@ZKTUI_CLUSTER=real $(E2E) -m "e2e or (scenario and not no_nodes)" $(ARGS)
+	@ZKTUI_CLUSTER=real $(PYTEST) -m "$(if $(FULL),$(E2E_FULL),$(E2E))" $(ARGS)
 endif
 
 e2e-smoke: test-tools $(VENV)/.dev zookeeper ## drain, resume, rollout, port-forward and exec on a real Kubernetes

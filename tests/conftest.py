@@ -13,12 +13,19 @@ from unittest import mock
 import pytest
 from _pytest.terminal import TerminalReporter
 
-from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster
+from tests.parts import parse_part, pytest_collection_modifyitems
+from tests.scenarios.cluster import ScenarioCluster
 from tests.tiers import pytest_configure, pytest_itemcollected
 from tests.workers import pytest_xdist_auto_num_workers, pytest_xdist_make_scheduler
 from zktui.util import redact
 
-__all__ = ["pytest_configure", "pytest_itemcollected", "pytest_xdist_auto_num_workers", "pytest_xdist_make_scheduler"]
+__all__ = [
+    "pytest_collection_modifyitems",
+    "pytest_configure",
+    "pytest_itemcollected",
+    "pytest_xdist_auto_num_workers",
+    "pytest_xdist_make_scheduler",
+]
 
 os.environ["TZ"] = "UTC"  # screens show local time
 time.tzset()
@@ -35,24 +42,13 @@ EXPECTED_SKIP_PREFIXES = ("not on the embedded cluster: ", "not on real nodes: "
 SUMMARY_PROPERTY = "summary"
 """The user property whose value is printed in the terminal summary, whether its test passed or failed."""
 
-SLOW_GROUPS = (
-    *("test_shapes", "test_reboot", "test_interrupted_runs"),
-    *("test_resume", "test_tutorial_process", "parity-2", "parity-1", "test_tutorial_drills", "test_tutorial_deploy"),
-    *("test_drain", "test_takeover", "test_tutorial_tui", "test_run_records", "test_harness", "test_check"),
-    *("test_tutorial_commands", "test_tutorial_nodes", "test_roles", "test_tutorial_sanity", "test_degraded"),
-    *("test_rollout", "test_vectors", "test_measure", "test_plan", "test_kubectl_drain"),
-    *("test_image", "test_checks_pane", "test_pdb"),
-)
-"""The xdist groups that take minutes on the real cluster. They start first, so that no worker is still running one at
-the end while the others are idle.
-"""
-
 _unexpected_skips: list[str] = []
 _FAILED_KEY = pytest.StashKey[bool]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the benchmark's options. Without a path argument, pytest accepts options only from this file."""
+    """Add the options of all tiers. Without a path argument, pytest accepts options only from this file."""
+    parser.addoption("--part", type=parse_part, metavar="K/N", help="run the Kth of N parts of about equal duration")
     parser.addoption("--quick", action="store_true", help="run each benchmark once, without writing the page")
     parser.addoption("--update", action="store_true", help="refresh the measured sections of docs/benchmarks.md")
 
@@ -73,23 +69,11 @@ def real_cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[Scenario
         cluster.stop()
 
 
-@pytest.hookimpl(trylast=True)  # after every item has its group
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    if CLUSTER_KIND == "real":
-        items.sort(key=_get_start_rank)
-
-
 def pytest_collection_finish() -> None:
     """Freeze the collected tests and modules, which live until the end, so that the garbage collector skips them."""
     gc.collect()
     gc.freeze()
     gc.set_threshold(50_000)  # Textual allocates so much that the default of 700 slows the UI tests down
-
-
-def _get_start_rank(item: pytest.Item) -> int:
-    marker = item.get_closest_marker("xdist_group")
-    group = marker.args[0] if marker is not None else None
-    return SLOW_GROUPS.index(group) if group in SLOW_GROUPS else len(SLOW_GROUPS)
 
 
 @pytest.hookimpl(wrapper=True)

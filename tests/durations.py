@@ -1,6 +1,6 @@
-"""The last measured duration of each test, which orders `make test` and limits `make quick`.
+"""The last measured duration of each test, which orders the files, balances `--part` and limits `make quick`.
 
-To measure again, run `make test-all ARGS=--junitxml=times.xml`, then `.venv/bin/python -m tests.durations times.xml`.
+`python -m tests.durations REPORT` records the durations in a JUnit report. tests/README.md has the commands.
 """
 
 from __future__ import annotations
@@ -13,7 +13,11 @@ from collections.abc import Iterable
 from pathlib import Path
 from xml.etree import ElementTree
 
-DURATIONS_FILE = Path(__file__).with_suffix(".json")
+from tests.scenarios.cluster import CLUSTER_KIND
+
+ROOT = Path(__file__).parents[1]
+DEFAULT_TABLE = ROOT / "tests/durations.json"
+REAL_CLUSTER_TABLE = ROOT / "tests/e2e/durations.json"
 SHORT_TEST_SECONDS = 2.0
 """Shorter tests are stored as one sum for their file, under `SHORT_TESTS_KEY`."""
 SHORT_TESTS_KEY = ""
@@ -24,7 +28,12 @@ Durations = dict[str, dict[str, float]]
 
 @functools.cache
 def load_durations() -> Durations:
-    return json.loads(DURATIONS_FILE.read_text())
+    """Return the durations on the chosen cluster. A scenario that was not measured there has that of the demo."""
+    durations: Durations = json.loads(DEFAULT_TABLE.read_text())
+    if CLUSTER_KIND == "real":
+        for path, tests in json.loads(REAL_CLUSTER_TABLE.read_text()).items():
+            durations.setdefault(path, {}).update(tests)
+    return durations
 
 
 def estimate_seconds(path: str, names: Iterable[str]) -> float:
@@ -46,5 +55,12 @@ def parse_junit_report(report: Path) -> Durations:
     }
 
 
+def record_report(report: Path, table: Path) -> None:
+    """Replace the durations of the files in the report, and drop those of files that no longer exist."""
+    durations = json.loads(table.read_text()) | parse_junit_report(report)
+    current = {path: tests for path, tests in sorted(durations.items()) if (ROOT / path).exists()}
+    table.write_text(json.dumps(current, indent=1, ensure_ascii=False) + "\n")
+
+
 if __name__ == "__main__":
-    DURATIONS_FILE.write_text(json.dumps(parse_junit_report(Path(sys.argv[1])), indent=1, ensure_ascii=False) + "\n")
+    record_report(Path(sys.argv[1]), REAL_CLUSTER_TABLE if CLUSTER_KIND == "real" else DEFAULT_TABLE)

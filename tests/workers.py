@@ -3,6 +3,8 @@
 Tests against a running cluster mostly wait, and the others are CPU-bound. There are two workers for each processor.
 Only one in four starts with CPU-bound files, so that the others find a processor free when their wait ends. Each worker
 takes the longest file first, which leaves the short ones for the end.
+
+With real nodes, each worker has a whole Kubernetes cluster, so there are far fewer workers.
 """
 
 from __future__ import annotations
@@ -16,9 +18,11 @@ from xdist.scheduler import LoadFileScheduling
 from xdist.workermanage import WorkerController
 
 from tests import durations
+from tests.scenarios.cluster import CLUSTER_KIND
 
 IO_BOUND_DIRS = (
     "tests/scenarios/",
+    "tests/e2e/",
     "tests/embedded/",
     "tests/chaos/",
     "tests/unit/clients/zookeeper/",
@@ -27,6 +31,8 @@ IO_BOUND_DIRS = (
 """The directories whose tests mostly wait."""
 MAX_WORKERS = 8
 """The limit on workers, each of which keeps its own cluster in memory."""
+CORES_PER_REAL_CLUSTER = 2
+"""With fewer, the clusters starve each other, and execs and probes time out."""
 
 
 class LongestFirstScheduler(LoadFileScheduling):
@@ -51,8 +57,14 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> Longest
 
 
 def count_workers() -> int:
-    return min(2 * (os.cpu_count() or 1), MAX_WORKERS)
+    cores = os.cpu_count() or 1
+    if CLUSTER_KIND == "real":
+        clusters = max(1, cores // CORES_PER_REAL_CLUSTER)
+        return min(clusters, MAX_WORKERS)
+    return min(2 * cores, MAX_WORKERS)
 
 
 def pytest_xdist_auto_num_workers() -> int:
-    return count_workers()
+    """Start no worker if one would do. The files then run in an order that new durations do not change."""
+    workers = count_workers()
+    return workers if workers > 1 else 0

@@ -48,7 +48,11 @@ jobs:
 
   e2e:
     runs-on: ubuntu-24.04
-    timeout-minutes: 210
+    timeout-minutes: 150
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [1/3, 2/3, 3/3]
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
@@ -65,4 +69,4 @@ jobs:
       # In a user namespace, even root cannot enter the runner's private home, which holds the checkout.
       - run: chmod o+x "$HOME"
       # The nodes need root for their namespaces, cgroups and network bridge.
-      - run: sudo --preserve-env env "PATH=$PATH" make e2e
+      - run: sudo --preserve-env env "PATH=$PATH" make e2e FULL=1 ARGS=--part=${{ matrix.part }}

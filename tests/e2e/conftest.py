@@ -18,14 +18,6 @@ from tests.scenarios.cluster import wait_for
 from tests.scenarios.waits import restore_cluster
 
 
-@pytest.hookimpl(tryfirst=True)  # before xdist reads the group markers
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Under pytest -n, run each file's tests on one worker unless they set their own group."""
-    for item in items:
-        if item.path.is_relative_to(Path(__file__).parent) and item.get_closest_marker("xdist_group") is None:
-            item.add_marker(pytest.mark.xdist_group(item.path.stem))
-
-
 @pytest.fixture(scope="session")
 def kwok_plane(tmp_path_factory: pytest.TempPathFactory) -> Generator[ControlPlane]:
     """A real control plane with four nodes simulated by kwok."""

@@ -2,8 +2,6 @@
 
 import re
 
-import pytest
-
 from tests.e2e.busy_cluster import list_healthy_workloads, run_busy_cluster, wait_until_ready
 from tests.e2e.drain_methods import NODES
 from tests.e2e.measure import monitor_ensemble
@@ -12,8 +10,6 @@ from tests.e2e.reboot_runs import assert_no_write_lost, list_cordoned_nodes, wat
 MAX_LINES_PER_NODE = 12
 
 
-# Beside this load, no pod terminates within the few seconds of that group's --timeout cases.
-@pytest.mark.xdist_group("parity-2")
 def test_busy_nodes_are_rebooted_with_kubectls_flags_and_few_lines(harness, short_tmp_path):
     drain_flags = ("--ignore-daemonsets", "--delete-emptydir-data")
     work = ("--exec", harness.cluster.get_reboot_command(), "--until", "rebooted")

@@ -25,6 +25,7 @@ def read_metric(address: str, name: str) -> int:
         return int(dict(line.split("\t", 1) for line in reply)[f"zk_{name}"])
 
 
+@pytest.mark.weekly
 @pytest.mark.timeout(4 * CLUSTER_DEADLINE)
 def test_report_counts_the_sessions_that_clients_saw_expire_under_both_leaders(harness, short_tmp_path) -> None:
     members, log = harness.list_members(), short_tmp_path / "run.jsonl"

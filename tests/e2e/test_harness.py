@@ -181,6 +181,7 @@ def assert_nothing_left(cluster_dir: Path, processes: list[ProcessRecord], net: 
     assert net not in [reservation.net for reservation in reservations.list_reservations()]
 
 
+@pytest.mark.weekly
 def test_killed_run_leaves_nothing_behind(short_tmp_path: Path, live_cluster: RealCluster) -> None:
     cluster_dir = short_tmp_path / "run"
     processes, net = start_and_kill_run(cluster_dir, kill_guard=False)
@@ -189,6 +190,7 @@ def test_killed_run_leaves_nothing_behind(short_tmp_path: Path, live_cluster: Re
     assert live_cluster.backend.describe_dead_process() is None, "the cleanup affected another cluster"
 
 
+@pytest.mark.weekly
 def test_next_run_cleans_up_after_run_killed_with_its_guard(short_tmp_path: Path, live_cluster: RealCluster) -> None:
     """This happens when all processes of a CI job are killed at once."""
     cluster_dir = short_tmp_path / "run"
@@ -260,6 +262,7 @@ def test_cleanup_guard_runs_on_kill_unless_dismissed(short_tmp_path: Path) -> No
     assert not dismissed.exists()
 
 
+@pytest.mark.weekly
 def test_down_cleans_up_after_killed_up(short_tmp_path: Path, live_cluster: RealCluster) -> None:
     cluster_dir = short_tmp_path / "crashed"
     command = [sys.executable, "-m", "tests.e2e", "up", "--count", "2", "--folder", str(cluster_dir)]
@@ -277,6 +280,7 @@ def test_down_cleans_up_after_killed_up(short_tmp_path: Path, live_cluster: Real
     assert live_cluster.backend.describe_dead_process() is None, "the cleanup affected another cluster"
 
 
+@pytest.mark.weekly
 def test_down_stops_node_that_another_process_rebooted(short_tmp_path: Path, live_cluster: RealCluster) -> None:
     small = Cluster(short_tmp_path / "small")
     plane = small.up(cluster.REAL, 1, lambda text: None)

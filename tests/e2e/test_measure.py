@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.e2e.drain_methods import DrainHarness
 from tests.e2e.measure import measure_once
 from tests.e2e.scenario_cluster import RealCluster
@@ -13,6 +15,7 @@ MAX_ELECTION_SECONDS = 5.0
 """The time without a leader that one election may take on a busy machine. On an idle one it is under a second."""
 
 
+@pytest.mark.weekly
 def test_rolling_maintenance_costs_three_evictions_and_one_election(
     live_cluster: RealCluster, short_tmp_path: Path
 ) -> None:

@@ -9,6 +9,7 @@ from tests.e2e.images import IMAGE_VOLUME, VOLUME_IMAGE
 from tests.e2e.volumes import make_volume
 from tests.scenarios.cluster import wait_for
 from tests.scenarios.extra_ensembles import EXIT_NO_GO, run_kubectl
+from tests.scenarios.waits import wait_for_member_names
 
 NAMESPACE = "storage"
 
@@ -26,6 +27,8 @@ def deploy(live_cluster, short_tmp_path):
     def deploy_members(count, *options):
         result = live_cluster.zktui("-n", NAMESPACE, "deploy", "--members", str(count), "--yes", *options)
         assert result.code == 0, result
+        if count > 1:
+            wait_for_member_names(live_cluster, NAMESPACE)
         return run_kubectl(live_cluster, "-n", NAMESPACE, "get", "pod", "zk-0", "-o", "jsonpath={.spec.nodeName}")
 
     yield deploy_members
@@ -35,13 +38,8 @@ def deploy(live_cluster, short_tmp_path):
 
 
 def list_stops(cluster, node):
-    """Review until the disks have been inspected. Beside another worker's cluster, an exec can exceed its timeout."""
-
-    def review():
-        plan = cluster.zktui("-n", NAMESPACE, "maintain", node, "--plan", "--accept-outage", "-o", "json")
-        return None if "Not checked in time" in plan.out else plan
-
-    plan = wait_for("a review in which no test times out", review)
+    plan = cluster.zktui("-n", NAMESPACE, "maintain", node, "--plan", "--accept-outage", "-o", "json")
+    assert "Not checked in time" not in plan.out, plan
     return plan.out if plan.code == EXIT_NO_GO else ""
 
 

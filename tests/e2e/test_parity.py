@@ -6,7 +6,6 @@ tests/embedded/test_parity.py runs the same cases on the embedded cluster.
 from __future__ import annotations
 
 import pytest
-from _pytest.mark import ParameterSet
 
 from tests.e2e.parity import CASES, DAEMON, REMAINS, ParityCase
 from tests.e2e.parity_rig import ParityRig
@@ -21,18 +20,11 @@ def rig(live_cluster: RealCluster) -> ParityRig:
     return ParityRig(live_cluster)
 
 
-def make_grouped_param(case: ParityCase) -> ParameterSet:
-    """Assign the case to one of two xdist groups, so that under pytest -n each group can use its own cluster."""
-    half = 1 if CASES.index(case) < len(CASES) // 2 else 2
-    return pytest.param(case, id=case.name, marks=pytest.mark.xdist_group(f"parity-{half}"))
-
-
-@pytest.mark.parametrize("case", map(make_grouped_param, CASES))
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 def test_zktui_matches_kubectl_drain(rig: ParityRig, case: ParityCase) -> None:
     assert_parity(rig, case)
 
 
-@pytest.mark.xdist_group("parity-1")
 def test_denied_cordon_stops_zktui_but_not_kubectl(rig: ParityRig) -> None:
     """kubectl continues and evicts from the uncordoned node. zktui deliberately changes nothing.
 
@@ -54,7 +46,6 @@ def test_denied_cordon_stops_zktui_but_not_kubectl(rig: ParityRig) -> None:
         rig.clean_up(node, last=True)
 
 
-@pytest.mark.xdist_group("parity-1")
 def test_pod_that_stays_needs_no_right_to_evict_it(rig: ParityRig) -> None:
     node = rig.find_spare_node()
     flags = ("--ignore-daemonsets", f"--kubeconfig={rig.create_user('patch', 'nodes')}")

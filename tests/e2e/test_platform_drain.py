@@ -71,6 +71,7 @@ def assert_only_elections(stats):
     assert_no_write_lost(stats)
 
 
+@pytest.mark.weekly
 def test_printed_fixes_make_parallel_drains_cost_only_elections(tutorial, short_tmp_path):
     with monitor_ensemble(tutorial, short_tmp_path / "fixes.log") as fixes:
         run_printed_fixes(tutorial.cluster, short_tmp_path)

@@ -64,6 +64,7 @@ def test_members_serve_in_a_restricted_namespace(cluster):
     assert document["quorum"]["serving"] == 3 and not list_warnings(document)
 
 
+@pytest.mark.weekly
 def test_released_manifest_is_warned_about_and_can_be_upgraded(cluster):
     restrict(cluster, "warn")
     text = " ".join(deploy_released(cluster, "--yes").split())

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
+import pytest
+
 from tests.e2e import record, requirements
 from tests.e2e.__main__ import build
 from tests.e2e.cluster import KWOK
@@ -23,12 +25,14 @@ def assert_matches_recording(folder: Path, names: Iterable[str]) -> None:
     assert not diff_lines, "\n".join(map(str, diff_lines))
 
 
+@pytest.mark.weekly
 def test_api_server_replies_match_recording(short_tmp_path: Path) -> None:
     skip_if_unmet(requirements.check_kwok())
     build(KWOK)
     assert_matches_recording(short_tmp_path, catalogue.CASES.keys() - catalogue.NODE_CASES.keys())
 
 
+@pytest.mark.weekly
 def test_kubelet_replies_match_recording(short_tmp_path: Path, live_cluster: RealCluster) -> None:
     """The shared cluster is requested only because its fixture skips on a machine that cannot run real nodes."""
     assert live_cluster.backend.is_running

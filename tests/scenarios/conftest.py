@@ -34,14 +34,11 @@ NOT_ON_KWOK = {
 """The scenarios marked `kwok` that kwok cannot run after all, by name, with the reason."""
 
 
-@pytest.hookimpl(tryfirst=True)  # before xdist reads the groups
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Group the scenarios by file, and skip those that the chosen cluster cannot run."""
+    """Skip the scenarios that the chosen cluster cannot run."""
     for item in items:
         if not item.path.is_relative_to(Path(__file__).parent):
             continue
-        # Under pytest -n, the scenarios of a file share one cluster and run in sequence.
-        item.add_marker(pytest.mark.xdist_group(item.path.stem))
         if reason := _skip_reason(item):
             item.add_marker(pytest.mark.skip(reason=reason))
 

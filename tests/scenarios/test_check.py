@@ -61,6 +61,7 @@ def filter_by_chapter(results: dict[str, str], *chapters: str) -> dict[str, str]
     return {code: result for code, result in results.items() if code.partition(".")[0] in chapters}
 
 
+@pytest.mark.real
 @pytest.mark.sample
 def test_healthy_ensemble_has_only_environment_warnings(healthy_checks: dict[str, Any]) -> None:
     checks = healthy_checks
@@ -133,6 +134,7 @@ def test_corrupt_myid_fails_only_myid_check(
     assert find_not_passing(run_checks(cluster, "identity")) == {}
 
 
+@pytest.mark.real
 def test_service_without_publish_not_ready_is_reported_with_working_patch(
     cluster: ScenarioCluster, api: RawApiClient, baseline: dict[str, str]
 ) -> None:

@@ -20,6 +20,8 @@ from tests.scenarios.waits import (
 )
 from tests.scenarios.znode_client import ZnodeTestClient
 
+pytestmark = pytest.mark.real
+
 
 @pytest.mark.parametrize("role", ["follower", "leader"])
 def test_killed_server_restarts_in_place_and_keeps_data(

@@ -24,6 +24,8 @@ from tests.scenarios.waits import (
 )
 from tests.scenarios.znode_client import ZnodeTestClient
 
+pytestmark = pytest.mark.real
+
 NAMESPACE_PATH = "/api/v1/namespaces/default"
 PVCS_PATH = f"{NAMESPACE_PATH}/persistentvolumeclaims"
 

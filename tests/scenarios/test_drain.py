@@ -19,6 +19,8 @@ from tests.scenarios.znode_client import ZnodeTestClient
 from zktui.clients.kube.connect import connect
 from zktui.core.interfaces import Success
 
+pytestmark = pytest.mark.real
+
 
 def assert_drained(before: Any, after: Any, pod: str, znodes: ZnodeTestClient, path: str, data: bytes) -> None:
     """Assert that only this member was replaced, and that every member returns the data written before."""

@@ -11,6 +11,8 @@ from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.waits import index_members, kubectl, wait_for_healthy
 
+pytestmark = pytest.mark.real
+
 IDENTITY_COMMANDS = [
     (("hostname",), "zk-{n}\n"),
     (("hostname", "-f"), "zk-{n}.zk-hs.default.svc.cluster.local\n"),

@@ -5,11 +5,15 @@ from __future__ import annotations
 import uuid
 from typing import Any
 
+import pytest
+
 from tests.scenarios.api import PDB_DENIAL_MESSAGE, RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.extra_ensembles import NODES
 from tests.scenarios.waits import get_pod, index_members, kubectl, read_nodes, wait_for_healthy, wait_for_serving
 from tests.scenarios.znode_client import ZnodeTestClient
+
+pytestmark = pytest.mark.real
 
 
 def drain(cluster: ScenarioCluster, node: str, *flags: str, code: int = 0) -> str:

@@ -7,6 +7,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 
 from tests.scenarios.api import RawApiClient
@@ -25,6 +26,7 @@ def list_programs(api: RawApiClient, namespace: str, pod: str) -> list[str]:
     return [Path(row[7]).name for row in rows if "1" in row[1:3]]
 
 
+@pytest.mark.real
 def test_deleted_member_stays_for_five_seconds(cluster: ScenarioCluster, api: RawApiClient) -> None:
     wait_for_healthy(cluster)
     uid, deleted_at = get_pod(api, "zk-0")["metadata"]["uid"], time.monotonic()
@@ -34,6 +36,7 @@ def test_deleted_member_stays_for_five_seconds(cluster: ScenarioCluster, api: Ra
     wait_for_healthy(cluster)
 
 
+@pytest.mark.real
 def test_lingering_pod_refuses_connections(api: RawApiClient, namespace: str) -> None:
     """The pod lingers until the test ends its `sleep`, so that nothing depends on timing."""
     *_, config_map, stateful_set = load_manifest()

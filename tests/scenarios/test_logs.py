@@ -22,6 +22,8 @@ from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import PodKey
 from zktui.core.logs.log_buffer import LogLine
 
+pytestmark = pytest.mark.real
+
 CONTAINER = "kubernetes-zookeeper"
 ELECTED = "LEADING - LEADER ELECTION TOOK"
 """A server logs this before any follower has joined it, so the newest such line need not be the leader's."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.scenarios.faults import FaultInjector
 from zktui.core.zookeeper.types import ServerMode
 
@@ -27,6 +29,7 @@ async def test_status_and_plan_do_not_treat_forbidden_pdbs_as_absent(injector: F
     assert (plan.code, "no-budget" in plan.out, "poddisruptionbudgets" in plan.out) == (3, False, True), plan
 
 
+@pytest.mark.real
 async def test_status_reports_forbidden_port_forward(injector: FaultInjector) -> None:
     for verb in ("get", "create"):
         injector.deny(verb, "pods/portforward")

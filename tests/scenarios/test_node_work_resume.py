@@ -82,6 +82,7 @@ def test_unknown_outcome_is_repeated_only_on_request(
     assert (len(gated.started), empty_node.is_cordoned) == (2, False)
 
 
+@pytest.mark.real
 def test_reboot_settles_an_unknown_outcome(
     cluster: ScenarioCluster, empty_node: EmptyNode, gated: GatedCommand
 ) -> None:

@@ -16,7 +16,7 @@ from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.core.interfaces import EvictionReceipt, Rejection, Success
 from zktui.core.kube.objects import DisruptionBudget, PodKey
 
-pytestmark = pytest.mark.kwok
+pytestmark = [pytest.mark.kwok, pytest.mark.real]
 
 T = TypeVar("T")
 UNKNOWN_UID = "00000000-0000-4000-8000-000000000000"

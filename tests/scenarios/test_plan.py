@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.waits import PDB_PATH, PDBS_PATH, SHORT_DWELL, read_nodes, wait_for_healthy
 
 
+@pytest.mark.real
 def test_ensemble_nodes_plan_simulates_every_step(cluster: ScenarioCluster) -> None:
     before = wait_for_healthy(cluster)
     result = cluster.zktui("maintain", "--ensemble-nodes", "--plan", "-o", "json")

@@ -20,6 +20,8 @@ from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.core.interfaces import DialError, Success
 from zktui.core.kube.objects import PodKey
 
+pytestmark = pytest.mark.real
+
 
 @pytest.fixture
 def connection(cluster: ScenarioCluster) -> Generator[ClusterConnection]:

@@ -100,6 +100,7 @@ def test_run_and_status_quote_rejected_pod_creation(empty_cluster: ScenarioClust
     assert [failure["name"] for failure in document["ensembles"][0]["creationFailures"]] == ["zk-0"]
 
 
+@pytest.mark.real
 def test_status_quotes_damaged_database_error(empty_cluster: ScenarioCluster, folder: Path) -> None:
     shape = make_shape("damaged")
     with deploy_shape(empty_cluster, shape, folder):

@@ -35,6 +35,7 @@ def wait_until_dns_forgets_the_service(cluster, shape):
     wait_for("the cached addresses to expire", lambda: all(map(is_unknown, names)), interval=1.0)
 
 
+@pytest.mark.real
 @pytest.mark.parametrize(
     ("deleted", "code"), [("service/zk-hs", "peer-connections"), ("configmap/settings", "missing-dependency")]
 )
@@ -127,6 +128,7 @@ def test_healthy_ensemble_has_no_finding(empty_cluster, folder, make):
         assert_no_restart_finding(run_zktui(empty_cluster, shape, "maintain", *NODES, "--plan", "-o", "json"))
 
 
+@pytest.mark.real
 def test_pod_security_that_was_enforced_later_stops_whatever_replaces_a_pod(empty_cluster, folder):
     cluster = empty_cluster
     shape = make_shape("restricted-later")

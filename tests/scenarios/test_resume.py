@@ -27,6 +27,8 @@ from tests.scenarios.runs import (
 from tests.scenarios.waits import LEASE_PATH, index_members, kubectl, read_nodes, restore_cluster, wait_for_healthy
 from tests.scenarios.znode_client import ZnodeTestClient
 
+pytestmark = pytest.mark.real
+
 RESEND_MESSAGE = "an interrupted eviction may be resent, but only for the same pod UID"
 
 

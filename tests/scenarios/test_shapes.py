@@ -22,8 +22,12 @@ from tests.scenarios.extra_ensembles import (
 )
 from tests.scenarios.shapes import MOVABLE_SHAPES, make_deployments_shape, make_weighted_shape
 
+REAL_SHAPE = "deployments-with-claims"
+"""Its members are replaced by ReplicaSets, and each has its own Service. The other drains use a StatefulSet."""
+OTHER_SHAPES = [name for name in MOVABLE_SHAPES if name != REAL_SHAPE]
 
-@pytest.mark.parametrize("shape_name", MOVABLE_SHAPES)
+
+@pytest.mark.parametrize("shape_name", [pytest.param(REAL_SHAPE, marks=pytest.mark.real), *OTHER_SHAPES])
 def test_maintain_all_nodes_causes_one_election_and_no_outage(
     empty_cluster: ScenarioCluster, folder: Path, shape_name: str
 ) -> None:

@@ -10,6 +10,8 @@ import pytest
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.waits import require_kubectl
 
+pytestmark = pytest.mark.real
+
 
 @pytest.mark.smoke
 @pytest.mark.e2e_smoke

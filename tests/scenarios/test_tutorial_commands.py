@@ -17,6 +17,8 @@ from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
 from tests.scenarios.nodes import one_zone_per_node
 from tests.scenarios.waits import PDB_PATH, kubectl, require_kubectl, wait_for_healthy
 
+pytestmark = pytest.mark.real
+
 MEMBERS = ("zk-0", "zk-1", "zk-2")
 SKIPPED_COMMANDS = (" -w ", "drain", "delete statefulset", "zkCli.sh create", "zkCli.sh delete", "zkCli.sh get")
 """Fragments of commands that watch or change something. The tests of their own chapters run those."""

@@ -205,6 +205,7 @@ def _assert_checks_report_missing_voter(cluster: ScenarioCluster) -> None:
     assert re.search(r"1/3 up.* zk-2", evidence["nodes.single-node"][0][1])
 
 
+@pytest.mark.real
 @pytest.mark.usefixtures("restored_stateful_set")
 def test_unschedulable_member_stops_rollout_until_undo(cluster: ScenarioCluster, api: RawApiClient) -> None:
     """The update stops at the member that cannot be scheduled, and the other two keep serving until the undo."""

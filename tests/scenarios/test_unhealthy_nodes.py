@@ -5,11 +5,15 @@ import signal
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+import pytest
+
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.cluster import CLUSTER_KIND, wait_for
 from tests.scenarios.faults import find_server_pid
 from tests.scenarios.runs import find_holding_run, read_journal, start_maintenance
 from tests.scenarios.waits import index_members, read_nodes, wait_for_healthy
+
+pytestmark = pytest.mark.real
 
 
 @contextmanager

@@ -12,6 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
@@ -104,6 +106,7 @@ def find_empty_node(cluster: ScenarioCluster) -> str:
     return next(name for name in sorted(read_nodes(cluster)) if name not in used)
 
 
+@pytest.mark.real
 def test_eviction_404_counts_as_deleted(cluster: ScenarioCluster, api: RawApiClient, folder: Path) -> None:
     node = find_empty_node(cluster)
     with run_sleeper_pod(api, node, 1) as (name, path):
@@ -126,6 +129,7 @@ def test_eviction_404_counts_as_deleted(cluster: ScenarioCluster, api: RawApiCli
     wait_for_healthy(cluster)
 
 
+@pytest.mark.real
 def test_foreign_uncordon_during_drain_pauses_run(cluster: ScenarioCluster, api: RawApiClient) -> None:
     """The node is uncordoned while a pod terminates. The run changes nothing more, and its abort undoes nothing."""
     node, previous_run = find_empty_node(cluster), find_newest_run(cluster.folder)

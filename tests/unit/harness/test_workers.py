@@ -1,7 +1,8 @@
-"""Tests for the order in which the workers take test files."""
+"""Tests for the number of workers, and the order in which they take test files."""
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -30,3 +31,24 @@ def test_durations_are_read_from_junit_report(tmp_path: Path) -> None:
     )
     report.write_text(f"<testsuites><testsuite>{cases}</testsuite></testsuites>")
     assert durations.parse_junit_report(report) == {"tests/ui/widgets/test_table.py": {"": 0.8, "test_long[1]": 7.0}}
+
+
+def test_report_of_a_part_keeps_the_durations_of_the_other_files(tmp_path, monkeypatch):
+    monkeypatch.setattr(durations, "ROOT", tmp_path)
+    (tmp_path / "measured.py").touch()
+    (tmp_path / "other.py").touch()
+    table = tmp_path / "durations.json"
+    table.write_text(json.dumps({"measured.py": {"test_old": 9}, "other.py": {"": 1}, "deleted.py": {"": 1}}))
+    report = tmp_path / "times.xml"
+    report.write_text('<testsuite><testcase classname="measured" name="test_new" time="3"/></testsuite>')
+
+    durations.record_report(report, table)
+
+    assert json.loads(table.read_text()) == {"measured.py": {"test_new": 3}, "other.py": {"": 1}}
+
+
+@pytest.mark.parametrize(("cores", "clusters"), [(1, 1), (2, 1), (3, 1), (4, 2), (64, workers.MAX_WORKERS)])
+def test_each_real_cluster_has_two_cores(monkeypatch, cores, clusters):
+    monkeypatch.setattr(workers, "CLUSTER_KIND", "real")
+    monkeypatch.setattr(workers.os, "cpu_count", lambda: cores)
+    assert workers.count_workers() == clusters
