@@ -17,7 +17,7 @@ E2E_FULL := e2e or (scenario and not no_nodes)
 VERSION := $(shell sed -n 's/^__version__ = "\(.*\)"/\1/p' zktui/__init__.py)
 RELEASE_FILES := $(addprefix dist/zktui-$(VERSION),.tar.gz -py3-none-any.whl -image.tar.gz)
 
-.PHONY: help demo test-tools test test-all test-sample coverage mutants quick unit pythons chaos tour e2e e2e-smoke vectors docs drain-table dist image try-dist check-tag release lint lint-workflows format screenshots bench lock clean need-python demo-tools zookeeper
+.PHONY: help demo test-tools test test-slow test-all test-sample coverage mutants quick unit pythons chaos tour e2e e2e-smoke vectors docs drain-table dist image try-dist check-tag release lint lint-workflows format screenshots bench lock clean need-python demo-tools zookeeper
 .DEFAULT_GOAL := help
 # Prerequisites run in order, so that one apt-get command installs all system packages before .venv is created.
 .NOTPARALLEL:
@@ -34,17 +34,19 @@ test-tools: need-python ## install the system packages that the tests need
 test: test-tools $(VENV)/.dev zookeeper ## unit, UI and snapshot tests, and a short set against real ZooKeeper servers
 	@$(PYTEST) -m "$(FAST)" $(ARGS)
 
+test-slow: test-tools $(VENV)/.dev zookeeper ## the unit, UI and snapshot tests that `make test` leaves out
+	@$(PYTEST) -m "slow and not smoke" $(ARGS)
+
 test-all: test-tools $(VENV)/.dev zookeeper ## also the slow tests, every scenario on the demo cluster, and new random seeds
 	@$(PYTEST) -m "$(ALL)" $(ARGS)
 
 # Two runs, because the slow tests use all of the CPU, and ZooKeeper servers that are starved of it time out.
-test-sample: test-tools $(VENV)/.dev zookeeper ## the slow tests, and at least one of each other kind that `make test` leaves out
-	@$(PYTEST) -m slow $(ARGS)
+test-sample: test-slow ## the slow tests, and at least one of each other kind that `make test` leaves out
 	@$(PYTEST) -m sample $(ARGS)
 
-coverage: test-tools $(VENV)/.dev zookeeper ## line and branch coverage of `make test`, also as htmlcov/index.html
+coverage: test-tools $(VENV)/.dev zookeeper ## line and branch coverage of `make test test-slow`, also as htmlcov/index.html
 	@$(PY) -m coverage erase
-	@$(PY) -m coverage run -m pytest -n auto --dist loadfile -m "$(FAST)" $(ARGS)
+	@$(PY) -m coverage run -m pytest -n auto --dist loadfile -m "($(FAST)) or slow" $(ARGS)
 	@$(PY) -m coverage combine --quiet
 	@$(PY) -m coverage html --quiet
 	@$(PY) -m coverage report
@@ -71,7 +73,7 @@ pythons: need-python ## the portable unit tests on every other installed Python 
 			"$$python" -c 'import ensurepip' 2>/dev/null || continue; \
 			test "$$version" != "$$($(PYTHON) -c 'import sys; print("%d.%d" % sys.version_info[:2])')" || continue 2; \
 			echo "Python $$version:"; tested=1; folder=$$(mktemp -d); \
-			$(MAKE) --no-print-directory VENV="$$folder/venv" PYTHON="$$python" UNIT="portable and not slow" demo-tools zookeeper unit || failed="$$failed $$version"; \
+			$(MAKE) --no-print-directory VENV="$$folder/venv" PYTHON="$$python" UNIT=portable demo-tools zookeeper unit || failed="$$failed $$version"; \
 			rm -rf "$$folder"; continue 2; \
 		done; echo "Python $$version: not installed here"; \
 	done; \

@@ -15,7 +15,7 @@ from _pytest.terminal import TerminalReporter
 
 from tests.parts import parse_part, pytest_collection_modifyitems
 from tests.scenarios.cluster import ScenarioCluster
-from tests.tiers import pytest_configure, pytest_itemcollected
+from tests.tiers import pytest_configure, pytest_itemcollected, pytest_pycollect_makeitem
 from tests.workers import pytest_xdist_auto_num_workers, pytest_xdist_make_scheduler
 from zktui.util import redact
 
@@ -23,6 +23,7 @@ __all__ = [
     "pytest_collection_modifyitems",
     "pytest_configure",
     "pytest_itemcollected",
+    "pytest_pycollect_makeitem",
     "pytest_xdist_auto_num_workers",
     "pytest_xdist_make_scheduler",
 ]

@@ -1,4 +1,4 @@
-"""Markers that a test gets from its directory or its fixtures, and the timeout that follows from them.
+"""Markers that a test gets from its directory, its fixtures or its place in a sweep, and the resulting timeout.
 
 The Makefile selects each tier by a marker expression, and a bare `pytest` selects that of `make test`. pyproject.toml
 describes the markers.
@@ -6,6 +6,7 @@ describes the markers.
 
 from __future__ import annotations
 
+from collections.abc import Generator
 from functools import cache
 from pathlib import Path
 
@@ -60,6 +61,27 @@ def _names_part_of_suite(config: pytest.Config) -> bool:
     """Return whether the command line has a path other than that of the whole suite, such as `tests` or `.`."""
     paths = [(config.invocation_params.dir / argument).resolve() for argument in config.option.file_or_dir]
     return any(not TESTS.resolve().is_relative_to(path) for path in paths)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem() -> Generator[None, object, object]:
+    """Mark most cases of a `sweep` as slow. This hook sees all of them, even if the command line names only one."""
+    collected = yield
+    is_test_function = isinstance(collected, list) and collected
+    if is_test_function and (sweep := collected[0].get_closest_marker("sweep")):
+        kept = choose_kept_cases(len(collected), **sweep.kwargs)
+        for index, case in enumerate(collected):
+            if index not in kept:
+                case.add_marker("slow")
+    return collected
+
+
+def choose_kept_cases(count: int, *, keep: int) -> set[int]:
+    """Return the indexes of `keep` cases, evenly spaced from the first to the last."""
+    if keep == 1:
+        return {0}
+    step = (count - 1) / (keep - 1)
+    return {round(position * step) for position in range(keep)}
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

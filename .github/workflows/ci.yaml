@@ -28,7 +28,7 @@ jobs:
 
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
@@ -41,7 +41,7 @@ jobs:
       # In a user namespace, even root cannot enter the runner's private home, which holds the checkout.
       - run: chmod o+x "$HOME"
       # Root may create user namespaces, which Ubuntu 24.04 denies to other users. In CI a skipped test fails the run.
-      - run: sudo --preserve-env env "PATH=$PATH" make test
+      - run: sudo --preserve-env env "PATH=$PATH" make test test-slow
 
   e2e-smoke:
     if: github.event_name == 'pull_request'

@@ -5,6 +5,7 @@ import json
 import math
 import shutil
 
+import pytest
 from msgspec.structs import replace
 
 from tests.golden.compare import assert_golden, describe_documents, parse_documents
@@ -115,6 +116,7 @@ def test_record_of_the_node_checks():
     assert_golden("node-checks", describe_documents("lease record", [document]))
 
 
+@pytest.mark.slow
 def test_journal_lines_of_runs_with_faults():
     """Fixed schedules of faults, takeovers and operator commands reach the rare kinds of lines.
 

@@ -143,5 +143,5 @@ DECIDING_DESCRIPTIONS = (
 """The functions whose names suggest wording, but whose empty result lets a change go ahead."""
 
 TEST_PATHS = ("tests/unit/core", "tests/unit/maintenance", "tests/unit/operations", "tests/unit/znodes")
-TEST_MARKERS = "not (cluster or slow or explore)"
-"""Only tests of `make test` count, and only those that start no server."""
+TEST_MARKERS = "not (cluster or explore)"
+"""Only tests that run for every push count, and only those that start no server."""

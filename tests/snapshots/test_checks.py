@@ -151,6 +151,7 @@ def test_other_controllers(snapshot, name):
     assert format_report(report, verbose=True) == snapshot
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(
     ("size", "row"),
     [((80, 23), "chapter 8"), ((80, 23), "process.resources"), ((80, 23), "sanity.write"), ((140, 40), "chapter 8")],

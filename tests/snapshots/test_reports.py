@@ -103,6 +103,7 @@ async def open_screen(session, size, screen_type, screen=None):
         yield pilot
 
 
+@pytest.mark.sweep(keep=1)
 @SIZES
 @pytest.mark.parametrize("runs", [(INTERRUPTED,), (ABORTED, INTERRUPTED)], ids=["one", "two"])
 async def test_unfinished_screen(tmp_path, snapshot, size, runs):
@@ -119,6 +120,7 @@ async def test_unfinished_screen(tmp_path, snapshot, size, runs):
             assert GKE.nodes[1] in read_screen(pilot) and "y discard" in read_screen(pilot)
 
 
+@pytest.mark.sweep(keep=1)
 @SIZES
 async def test_runs_screen(tmp_path, monkeypatch, snapshot, size):
     """The second run's nodes are not in the cluster."""

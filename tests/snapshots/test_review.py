@@ -40,6 +40,7 @@ async def capture(wizard, screen_type, *keys):
     return read_screen(wizard.pilot)
 
 
+@pytest.mark.sweep(keep=1)
 @on_every_cluster
 async def test_ready(tmp_path, snapshot, names, size):
     async with start_named_wizard(tmp_path, names, size, edit=with_long_sessions) as wizard:
@@ -51,6 +52,7 @@ async def test_ready(tmp_path, snapshot, names, size):
         assert await capture(wizard, OptionsScreen, "j", "space", *"ssh {node} sudo reboot") == snapshot(name="work")
 
 
+@pytest.mark.sweep(keep=1)
 @on_every_cluster
 async def test_warnings(tmp_path, snapshot, names, size):
     async with start_named_wizard(tmp_path, names, size, edit=with_zones(names)) as wizard:
@@ -60,6 +62,7 @@ async def test_warnings(tmp_path, snapshot, names, size):
         assert await capture(wizard, ConfirmScreen, "s") == snapshot(name="confirmation")
 
 
+@pytest.mark.sweep(keep=1)
 @on_every_cluster
 async def test_blocked(tmp_path, snapshot, names, size):
     async with start_named_wizard(tmp_path, names, size, Options()) as wizard:

@@ -83,6 +83,7 @@ async def read_settled_screen(wizard):
     return read_screen(wizard.pilot)
 
 
+@pytest.mark.sweep(keep=11)
 @pytest.mark.parametrize("size", SIZES, ids=str)
 @pytest.mark.parametrize("cloud", REAL_NAMES)
 @pytest.mark.parametrize("scene", SCENES)
@@ -92,6 +93,7 @@ async def test_run(tmp_path, snapshot, scene, cloud, size):
         assert await read_settled_screen(wizard) == snapshot
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [*SIZES, (60, 20)], ids=str)
 async def test_thirty_nodes_and_seven_members(tmp_path, snapshot, size):
     run = run_scenes.add_nodes(run_states.STATES["scheduled"](), 30)
@@ -104,6 +106,7 @@ def make_aborted_run_with_many_cordons():
     return replace(run, nodes=(run.nodes[0], *(replace(node, cordoned_by_us=True) for node in run.nodes[1:])))
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(
     ("make_run", "key"),
     [(make_blocked_run, "o"), (make_aborted_run_with_many_cordons, "u")],

@@ -26,6 +26,7 @@ SIZES = [(120, 36), (80, 24), (60, 20)]
 LARGE = (160, 45)
 
 
+@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("leader", [1, None])
 async def test_main(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int, int], leader: int | None) -> None:
@@ -39,12 +40,14 @@ async def test_main(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int
         assert read_screen(pilot) == snapshot
 
 
+@pytest.mark.sweep(keep=4)
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("state", ["gates", "blocked-landing", "hold", "done"])
 async def test_wizard(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int, int], state: str) -> None:
     assert await read_run_screen(tmp_path, run_states.make_engine(run_states.STATES[state]()), size) == snapshot
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize("size", [(80, 23), (140, 40)])
 @pytest.mark.parametrize("state", ["running", "failed", "held"])
 async def test_work(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int, int], state: str) -> None:

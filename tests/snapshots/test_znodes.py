@@ -104,6 +104,7 @@ class DeclinedTask:
         return False
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(
     ("root", "count"), [("/app/orders", 1), ("/kafka/brokers/ids", 1200), ("/very-long-name" * 30, 8)], ids=range(3)
 )

@@ -75,6 +75,7 @@ def test_normal_quit_prints_nothing(
     assert not list(session.settings.state_dir.glob("fault-*"))
 
 
+@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("trigger", CRASH_TRIGGERS)
 def test_crash_prints_one_line_and_writes_report(
     session: Session, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], trigger: str

@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import pytest
 from textual._styles_cache import StylesCache
 
 from tests.ui.fakes import FakeWorld
@@ -69,6 +70,7 @@ async def test_first_screen_creates_no_services(tmp_path: Path) -> None:
     assert created == []
 
 
+@pytest.mark.slow
 async def test_closed_screens_release_their_style_caches(session):
     async def count_style_caches_after(cycles):
         for _ in range(cycles):

@@ -34,6 +34,7 @@ def list_row_uids(pilot: Pilot[None]) -> list[str]:
     return [row.uid for row in get_pane(pilot).query_one(ChecksGrid).rows]
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [WIDE, NARROW, LARGE])
 async def test_checks_do_not_run_until_requested(world: FakeWorld, session: Session, size: tuple[int, int]) -> None:
     async with ZktuiApp(session).run_test(size=size) as pilot:
@@ -47,6 +48,7 @@ async def test_checks_do_not_run_until_requested(world: FakeWorld, session: Sess
         assert world.inspector.requests == []
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [WIDE, NARROW, LARGE])
 async def test_every_result_has_symbol_and_label(world: FakeWorld, session: Session, size: tuple[int, int]) -> None:
     async with ZktuiApp(session).run_test(size=size) as pilot:
@@ -64,6 +66,7 @@ async def test_every_result_has_symbol_and_label(world: FakeWorld, session: Sess
         assert "✗ 1 fail  ? 1 unknown  ! 1 warn  ✓ 3 pass" in title or "✗ 1  ? 1  ! 1  ✓ 3" in title
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [WIDE, NARROW, LARGE])
 async def test_details_show_evidence_per_member_advice_and_commands(
     world: FakeWorld, session: Session, size: tuple[int, int]
@@ -177,6 +180,7 @@ async def test_first_run_opens_on_the_worst_problem_and_later_ones_keep_the_view
         assert "identity.hostname" in list_row_uids(pilot)
 
 
+@pytest.mark.slow
 async def test_filter_and_hide_passing_checks(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await run_checks_in_pane(pilot, world)
@@ -232,6 +236,7 @@ async def test_enter_maximizes_details_and_escape_goes_back_one_level(world: Fak
         assert "MEMBER" in read_screen(pilot)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(("key", "selector"), [("2", "#logs"), ("3", "#znodes"), ("n", "#nodes")])
 async def test_other_panes_replace_checks_pane(world: FakeWorld, session: Session, key: str, selector: str) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
@@ -271,6 +276,7 @@ async def test_palette_runs_all_checks_or_one_chapter(world: FakeWorld, session:
         await wait_until(pilot, lambda: world.inspector.requests == [(Chapter.DISCOVERY,), ()])
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [WIDE, NARROW])
 async def test_keys_are_listed_in_footer_and_help(world: FakeWorld, session: Session, size: tuple[int, int]) -> None:
     async with ZktuiApp(session).run_test(size=size) as pilot:

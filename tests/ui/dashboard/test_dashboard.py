@@ -91,6 +91,7 @@ async def test_details_begin_with_the_servers_facts(harness):
         assert "ZooKeeper 3.9.4" in read_screen(pilot).splitlines()[2]
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("key", ["enter", "H", None])
 async def test_top_line_stays_current_on_other_screens(harness, key):
     async with harness.open(SMALL) as pilot:
@@ -155,6 +156,7 @@ async def test_dashboard_closes_when_its_ensemble_is_deleted(world, harness):
         await wait_until(pilot, lambda: len(pilot.app.screen_stack) == 1)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(
     ("word", "screen"),
     [("drain", "SelectNodes"), ("top", "Dashboard"), ("incident", "Incident"), ("cordon", "Details")],

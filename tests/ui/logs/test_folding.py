@@ -54,6 +54,7 @@ async def test_frames_and_source_are_folded_until_o(session):
         assert read_rows(pane) == folded
 
 
+@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("key", ["slash", "ctrl+f"])
 @pytest.mark.parametrize("word", ["flush", "open", "sender"])
 async def test_search_and_filter_show_a_folded_match(session, key, word):

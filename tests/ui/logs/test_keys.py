@@ -335,6 +335,7 @@ async def test_long_lines_are_wrapped(world: FakeWorld, session: Session) -> Non
 NAVIGATION_KEYS = ("up", "down", "pageup", "pagedown", "home", "end", "shift+up", "shift+down")
 
 
+@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("seed", range(6))
 async def test_random_input_never_breaks_rendering(seed: int) -> None:
     """Every row stays paintable for any key presses while lines are added, dropped and filtered."""

@@ -42,6 +42,7 @@ def list_rows(buffer):
     return [buffer.get_line(row) for row in range(len(buffer))]
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize("seed", range(20))
 async def test_past_lines_are_in_time_order_under_any_arrival(world, session, monkeypatch, seed):
     rng = random.Random(seed)

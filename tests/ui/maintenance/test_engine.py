@@ -213,6 +213,7 @@ async def test_run_is_paused_resumed_aborted_and_uncordoned_with_keys(tmp_path: 
         assert "Uncordon" not in wizard.enabled_hints
 
 
+@pytest.mark.slow
 async def test_unresponsive_member_blocks_run_until_it_is_serving(tmp_path: Path) -> None:
     async with open_simulated_wizard(tmp_path, seed=3) as wizard:
         world, clock = wizard.harness.world, wizard.harness.clock
@@ -236,6 +237,7 @@ async def test_unresponsive_member_blocks_run_until_it_is_serving(tmp_path: Path
         assert target.name in {key.name for key in world.evicted}
 
 
+@pytest.mark.slow
 async def test_second_u_does_not_release_next_node(tmp_path: Path) -> None:
     async with open_simulated_wizard(tmp_path) as wizard:
         world, clock = wizard.harness.world, wizard.harness.clock
@@ -267,6 +269,7 @@ async def test_second_u_does_not_release_next_node(tmp_path: Path) -> None:
         assert not world.nodes[second].unschedulable
 
 
+@pytest.mark.slow
 async def test_closing_wizard_does_not_stop_run(tmp_path: Path) -> None:
     async with open_simulated_wizard(tmp_path, seed=4) as wizard:
         await wizard.review_node(wizard.leader.node)
@@ -287,6 +290,7 @@ async def test_closing_wizard_does_not_stop_run(tmp_path: Path) -> None:
         )
 
 
+@pytest.mark.slow
 async def test_no_message_outlives_the_run(tmp_path: Path) -> None:
     """The answer to `u` was a toast, which stayed over the summary."""
     async with open_simulated_wizard(tmp_path) as wizard:
@@ -301,6 +305,7 @@ async def test_no_message_outlives_the_run(tmp_path: Path) -> None:
         assert (wizard.view.notice, list_notifications(wizard.pilot)) == ("", [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_cordoned", [True, False])
 async def test_aborted_run_leads_to_its_report_and_its_resume(tmp_path, is_cordoned):
     async with open_simulated_wizard(tmp_path) as wizard:

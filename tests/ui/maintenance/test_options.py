@@ -40,6 +40,7 @@ async def test_options_are_edited_with_keys(tmp_path: Path) -> None:
         assert len(wizard.service.reviews) == 2
 
 
+@pytest.mark.slow
 async def test_options_accept_pod_selector_and_zero_grace_period(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:
         await wizard.press("enter")
@@ -85,6 +86,7 @@ def test_option_editor_formats_each_preset_distinctly(editor: OptionEditor) -> N
         assert editor.get_seconds(editor.with_seconds(Options(), 45)) == 45
 
 
+@pytest.mark.slow
 async def test_summary_of_each_option_fits_a_small_terminal(tmp_path):
     async with start_wizard(tmp_path, size=SIZES[0]) as wizard:
         await wizard.press("enter", "o")

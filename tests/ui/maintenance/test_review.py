@@ -294,6 +294,7 @@ async def test_enter_is_advertised_and_opens_confirmation(tmp_path):
         await wizard.wait_for_screen(RunScreen)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("keys", [(), ("o",), ("n",)], ids=["picker", "options", "note"])
 async def test_held_enter_of_previous_screen_does_not_open_confirmation(tmp_path, keys):
     async with start_wizard(tmp_path) as wizard:

@@ -44,6 +44,7 @@ async def show_run(wizard, run):
     await wizard.wait_until(lambda: screen.painted_run is run)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(
     ("state", "key"), [("hold", "u"), ("gates", "s"), ("paused", "space"), ("blocked-quorum", "o"), ("dead-node", "f")]
 )

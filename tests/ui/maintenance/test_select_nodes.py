@@ -175,6 +175,7 @@ async def test_letters_typed_into_selector_trigger_no_bindings(tmp_path: Path) -
         assert not grid.marks
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("names", REAL_NAMES.values(), ids=REAL_NAMES)
 async def test_cursor_starts_on_given_node_whose_full_name_is_shown_and_copied(tmp_path, names, size):

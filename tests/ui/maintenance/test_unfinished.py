@@ -192,6 +192,7 @@ async def test_held_run_cannot_be_resumed_or_aborted(tmp_path: Path, state: str)
         assert isinstance(wizard.app.screen, UnfinishedScreen)
 
 
+@pytest.mark.slow
 async def test_run_becomes_resumable_when_lease_expires(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(unfinished, "SCAN_INTERVAL", 0.01)
     async with start_app(tmp_path, run_states.UNFINISHED["held"]()) as wizard:
@@ -296,6 +297,7 @@ def test_process_is_not_said_to_have_exited_if_it_aborted_the_run(status) -> Non
     assert ("exited" in text) is (status is RunStatus.RUNNING)
 
 
+@pytest.mark.slow
 async def test_evicted_member_follows_the_live_view(tmp_path, monkeypatch) -> None:
     """The run's record says that zk-2 is down, however long ago it rejoined."""
     monkeypatch.setattr(unfinished, "SCAN_INTERVAL", 0.01)

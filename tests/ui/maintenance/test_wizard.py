@@ -86,6 +86,7 @@ async def test_help_lists_run_commands_on_first_page(tmp_path: Path) -> None:
         assert all(expected in text for expected in ("Pause", "Skip", "Note", "Abort", "Logs", "Detach"))
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [WIDE, SMALL])
 async def test_every_state_is_painted(tmp_path: Path, size: tuple[int, int]) -> None:
     async with start_wizard(tmp_path, run_state="acquire", size=size) as wizard:
@@ -151,6 +152,7 @@ async def test_keys_send_run_commands(tmp_path: Path, state: str, keys: list[str
         assert wizard.engine.commands == [command]
 
 
+@pytest.mark.sweep(keep=4)
 @pytest.mark.parametrize(
     ("state", "keys"),
     [

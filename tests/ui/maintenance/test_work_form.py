@@ -23,6 +23,8 @@ from zktui.tui.maintenance.review import ReviewScreen, format_command_line
 from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 
+pytestmark = pytest.mark.slow
+
 COMMAND = OPTIONS.exec.template
 
 
@@ -38,6 +40,7 @@ async def apply_form(wizard):
     return wizard.service.reviews[-1][1]
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("choose", ["space", "enter"])
 async def test_reboot_of_four_nodes_starts_in_nine_keys(tmp_path, choose):
     """The first key is the `m` that opens the wizard."""
@@ -71,7 +74,6 @@ async def test_holding_the_node_undoes_a_chosen_hold_of_none(tmp_path):
         assert await edit_work(wizard, "k", "space") == Options()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("key", ["x", "o"])
 async def test_letters_and_pastes_change_nothing_outside_a_field(tmp_path, key):
     async with open_review(tmp_path) as wizard:

@@ -23,6 +23,8 @@ from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.form import FormScreen
 
+pytestmark = pytest.mark.slow
+
 SECRET_COMMAND = ExecCommand("curl [b]https://ann:hunter22@bmc/{node}")
 
 
@@ -56,6 +58,7 @@ def test_chosen_hold_stays_when_work_is_set_and_cleared(hold):
         assert draft.options == Options(hold=hold, until=until)
 
 
+@pytest.mark.smoke
 async def test_review_and_confirmation_show_each_command_redacted(tmp_path):
     async with open_review(tmp_path, replace(OPTIONS, exec=SECRET_COMMAND)) as wizard:
         review = wizard.read_page("plan")

@@ -56,6 +56,7 @@ def read_health(health, since=NOW - 60):
     return join_rows(node_health.build_rows(NodeRun("node-3", "", health=health, since=since), NOW))
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("is_overdue", [False, True])
 async def test_check_wait_names_its_cause_and_continues_on_the_typed_node_name(tmp_path, is_overdue):
     wait = CheckWait(
@@ -97,6 +98,7 @@ async def test_node_stays_visible_during_the_heartbeat_check():
     assert "6.1.0-17 → 6.1.0-18" in read_details(run)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("is_routine", [True, False])
 async def test_routine_heartbeat_wait_invites_no_override_but_takes_it(tmp_path, is_routine):
     run = work_states.update_node(STATES["held"](), step=NodeStep.UNCORDON)
@@ -129,6 +131,7 @@ async def test_last_line_of_the_command_is_shown_while_the_node_stays_up(state, 
     assert "resolve" not in read_details(STATES[state](), output=replace(output, node="node-4"))
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [(60, 20), (80, 23), (100, 28), (160, 45)], ids=str)
 async def test_output_gets_the_space_and_the_allowed_disruptions_stay_visible(tmp_path, size):
     async with open_run(tmp_path, "running") as wizard:
@@ -216,6 +219,7 @@ async def test_output_is_followed_also_while_its_pane_is_hidden(tmp_path):
         assert all(f"line {n}." in read_screen(wizard.pilot) for n in range(28, 40))
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize(
     ("state", "key", "answer", "choice", "expected"),
     [
@@ -255,6 +259,7 @@ async def test_keys_that_are_not_on_offer_do_nothing(tmp_path):
         assert wizard.engine.commands == []
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(("run", "key"), [(STATES["failed"](), "c"), (run_states.STATES["gates"](), "s")])
 async def test_answer_is_dropped_if_the_work_moved_on(tmp_path, run, key):
     """Sent later, the command would end the wait for the reboot although no name was typed."""

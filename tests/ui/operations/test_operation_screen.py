@@ -42,6 +42,7 @@ from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.util.crash_report import CrashReporter
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [WIDE, NARROW])
 async def test_operation_shows_preview_asks_and_reports_progress(session: Session, size: tuple[int, int]) -> None:
     operation = FakeOperation()

@@ -36,6 +36,7 @@ async def test_q_quits_immediately_when_idle(session: Session, monkeypatch: pyte
         await wait_until(pilot, lambda: exit_calls == [True])
 
 
+@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize(
     ("key", "commands", "should_exit", "unattended"),
     [

@@ -31,6 +31,8 @@ from zktui.znodes.edit.apply_diff import Comparison
 from zktui.znodes.transfer.diff import Difference, DifferenceKind
 from zktui.znodes.transfer.export_format import ZnodeRecord
 
+pytestmark = pytest.mark.slow
+
 SIZE = (160, 45)
 TESTED_MODULES = {
     "checks/pane.py",
@@ -49,6 +51,7 @@ TESTED_MODULES = {
 }
 
 
+@pytest.mark.smoke
 def test_every_table_is_tested_here():
     root = Path(zktui.tui.__file__).parent
     with_table = {str(p.relative_to(root)) for p in root.rglob("*.py") if re.search(r"Grid\(|\(Grid,", p.read_text())}
@@ -99,6 +102,7 @@ async def wait_for_title(pilot, name):
     await wait_until(pilot, lambda: name in "".join(read_screen(pilot).splitlines()[:2]))
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize(("key", "pattern"), [("1", r"zk-\d"), ("n", r"node-\d")], ids=["members", "nodes"])
 async def test_main_screen(session, point, key, pattern):
     async with run_app(session) as pilot:

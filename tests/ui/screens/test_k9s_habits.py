@@ -25,6 +25,7 @@ async def type_command(pilot, word):
     await pilot.pause()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("start", ["3", "H"])
 async def test_words_lead_to_their_pane_from_any_screen(world, session, start):
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
@@ -37,6 +38,7 @@ async def test_words_lead_to_their_pane_from_any_screen(world, session, start):
             assert main.query_one(f"#{name}") in main.focused.ancestors
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(("word", "screen"), [("ctx", "Contexts"), ("ns", "Form"), ("pdb", "Details")])
 async def test_words_open_their_screen(world, session, word, screen):
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:

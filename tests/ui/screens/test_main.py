@@ -309,6 +309,7 @@ async def test_q_quits_when_terminal_starts_too_small(
         await wait_until(pilot, lambda: exit_calls == [True])
 
 
+@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("size", [WIDE, NARROW, (100, 30), (200, 60), (81, 50)])
 async def test_no_line_is_wider_than_terminal(world: FakeWorld, session: Session, size: tuple[int, int]) -> None:
     async with ZktuiApp(session).run_test(size=size) as pilot:
@@ -374,6 +375,7 @@ async def test_command_palette_offers_available_commands(world: FakeWorld, sessi
         await wait_until(pilot, lambda: get_main_screen(pilot).has_class("-zoomed"))
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(("keys", "outcome"), [(["alt+q"], "quits"), (["escape", "q"], "quits"), (["alt+3"], "znodes")])
 async def test_key_right_after_escape_is_not_lost(
     world: FakeWorld, session: Session, monkeypatch: pytest.MonkeyPatch, keys: list[str], outcome: str

@@ -20,6 +20,8 @@ from zktui.tui.app import ZktuiApp
 from zktui.tui.screens.contexts import ContextsScreen
 from zktui.tui.support.theme import compute_contrast_ratio
 
+pytestmark = pytest.mark.slow
+
 SMALL, LARGE = (80, 23), (140, 40)
 
 
@@ -38,6 +40,7 @@ async def test_context_quorum_role_and_node_state_are_always_visible(tmp_path, c
     assert all(any(part in line for line in lines) for part in ("★ leader", "0/1", "✗ NotReady ⊘ cordoned"))
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("size", [SMALL, LARGE])
 async def test_selected_name_is_shown_in_full_and_can_be_copied(tmp_path, size):
     async with open_state("healthy", GKE, size, tmp_path) as pilot:

@@ -113,6 +113,7 @@ async def test_full_screen_is_redrawn_after_resume_or_ctrl_l(
         await wait_until(lambda: any(isinstance(update, LayoutUpdate) for update in updates), "a full redraw")
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(("size", "keys"), [((160, 48), ""), ((120, 36), "3"), ((80, 23), "2"), ((120, 36), "4")])
 async def test_main_screen_renders_any_region_as_textual_does(
     session: Session, size: tuple[int, int], keys: str

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
+import pytest
 from msgspec import structs
 
 from tests.ui.helpers import read_screen, wait_for_paint, wait_until
@@ -46,6 +47,7 @@ def read_panel(pilot):
     return "\n".join(line.rstrip() for line in read_screen(pilot).splitlines()[region.y : region.bottom])
 
 
+@pytest.mark.slow
 async def test_every_step_fits_in_six_lines(session, snapshot, monkeypatch):
     # Some steps are already complete in this healthy ensemble, so any repaint would move on to the next.
     lessons = [

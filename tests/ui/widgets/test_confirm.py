@@ -50,6 +50,7 @@ class GuardedScreen(TypeAheadGuardMixin, Screen):
         self.pressed.append(key)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [(80, 23), (60, 20)])
 @pytest.mark.parametrize("confirmation", ["", GKE.nodes[0]])
 async def test_summary_context_and_keys_stay_in_view_while_body_scrolls(tmp_path, size, confirmation):

@@ -279,6 +279,7 @@ SCREEN_FAILURES: dict[str, tuple[type[object], str, Callable[[Session, FakeWorld
 }
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("case", SCREEN_FAILURES)
 async def test_screen_shows_update_error_and_recovers(
     world: FakeWorld,

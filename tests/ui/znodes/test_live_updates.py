@@ -20,7 +20,10 @@ from zktui.tui.widgets.prompt import PromptInput
 from zktui.tui.znodes import controller
 from zktui.tui.znodes.value import CHANGE_MARK
 
+pytestmark = pytest.mark.slow
 
+
+@pytest.mark.smoke
 async def test_deleted_znode_stays_under_cursor_with_last_value(world: FakeWorld, session: Session) -> None:
     async with open_znode_pane(world, session, "/a=mine", "/b=other") as (driver, pilot):
         await driver.press(pilot, "down")

@@ -207,6 +207,7 @@ async def test_find_shows_the_match_in_a_compressed_value(world, memory, tmp_pat
         await wait_for_texts(driver, "/packed", "ßß GRÜN", "1 found")
 
 
+@pytest.mark.slow
 async def test_conflict_in_compressed_json_is_merged_as_indented_text(world, memory, tmp_path, monkeypatch):
     memory.commit_as_other_client(SetDataOp("/app/one", gzip.compress(b'{"a":1,"b":2.0}'), 0))
     theirs = zlib.compress(b'{"a":5,"b":2.0}')
@@ -250,6 +251,7 @@ async def test_review_of_one_long_line_starts_at_the_change(world, memory, tmp_p
         await wait_for_texts(driver, "- 4000,", "+ 98765,")
 
 
+@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("editor", ["", "true"])
 @pytest.mark.parametrize("data", [b"[" + b"1," * 20_000 + b"1]", gzip.compress(b"a\n" * 20_000)], ids=["json", "gzip"])
 async def test_long_value_is_expanded_only_for_an_external_editor(world, memory, tmp_path, monkeypatch, editor, data):

@@ -28,6 +28,8 @@ from zktui.znodes.acl import OPEN_ACL, parse_acl
 from zktui.znodes.edit.apply_diff import build_diff_edit, find_selection_error, gather_differences
 from zktui.znodes.transfer.export_format import read_subtree
 
+pytestmark = pytest.mark.slow
+
 
 class FakeEnsembleClient(FakeSharedClient):
     """A client that records its logins. Member zk-2 is read-only and has older data of its own."""
@@ -106,6 +108,7 @@ async def test_recursive_acl_change_can_be_undone(browser_factory, memory):
     assert memory.dump() == before
 
 
+@pytest.mark.smoke
 async def test_lockout_needs_the_typed_path(browser_factory, memory):
     before = memory.dump()
     async with browser_factory("/app/one") as type_keys:
@@ -115,6 +118,7 @@ async def test_lockout_needs_the_typed_path(browser_factory, memory):
     assert memory.dump() == before
 
 
+@pytest.mark.smoke
 async def test_copy_and_move_never_overwrite_existing_znodes(browser_factory, memory):
     async with browser_factory("/app") as type_keys:
         await type_keys("c2\n", "Copy /app to /app2?", "4 znodes")

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 BUSY_THREADS_SCRIPT = """
 import atexit, ssl, sys, threading, time
 from zktui import __main__
@@ -27,6 +29,7 @@ sys.exit(__main__.main())
 """
 
 
+@pytest.mark.slow
 def test_threads_inside_openssl_do_not_crash_exit():
     for _ in range(5):
         result = subprocess.run(

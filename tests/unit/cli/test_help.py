@@ -55,7 +55,7 @@ def test_every_command_has_description_examples_and_flag_help(name: str) -> None
 def test_every_example_parses(name: str) -> None:
     for example in PARSERS[name].examples:
         argv = shlex.split(example.partition(">")[0].partition("|")[0], comments=True)
-        assert build_parser().parse_args([*name.split()[1:], *argv])
+        assert PARSERS["zktui"].parse_args([*name.split()[1:], *argv])
 
 
 def test_help_uses_invoked_program_name() -> None:

@@ -128,6 +128,7 @@ def test_every_manifest_kind_is_served():
     assert all((entry["apiVersion"], entry["kind"]) in RESOURCES_BY_KIND for entry in load_manifest())
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(("signum", "code"), [(signal.SIGTERM, 0), (signal.SIGINT, 130), (signal.SIGHUP, 130)])
 def test_signal_stops_demo_with_matching_exit_code(tmp_path: Path, signum: signal.Signals, code: int):
     kubeconfig = tmp_path / "kubeconfig"

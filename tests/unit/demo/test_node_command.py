@@ -31,6 +31,7 @@ def run_detached(command: str) -> str:
     return result.stdout
 
 
+@pytest.mark.slow
 def test_commands_reach_the_demo_whatever_the_users_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     def run_interactive(settings: Any, injector: DemoFaultInjector) -> int:
         command = injector.build_node_command("reboot-node")

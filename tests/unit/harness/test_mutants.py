@@ -107,6 +107,7 @@ def test_outcomes(tmp_path):
     assert (tmp_path / "product" / "rules.py").read_text() == source
 
 
+@pytest.mark.slow
 def test_each_equivalent_mutant_exists():
     equivalents = load_equivalents()
     files = {file for file, _ in equivalents}

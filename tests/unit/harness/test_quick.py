@@ -21,6 +21,7 @@ def find_affected(importers: dict[str, set[str]], *paths: str) -> dict[str, int]
     return quick.compute_distances(importers, quick.find_changed_modules(paths, importers))
 
 
+@pytest.mark.slow
 def test_module_affects_own_tests_directly_and_scenarios_indirectly(importers: dict[str, set[str]]) -> None:
     distances = find_affected(importers, "zktui/cli/handlers/status.py")
     assert distances["tests.unit.cli.handlers.test_status"] == 1

@@ -47,3 +47,18 @@ def test_default_is_selection_of_make_test() -> None:
 
 def test_heavy_paths_exist() -> None:
     assert [name for name in tiers.HEAVY_PATHS if not (tiers.TESTS / name).exists()] == []
+
+
+@pytest.mark.parametrize(
+    ("count", "keep", "expected"),
+    [(9, 1, {0}), (9, 2, {0, 8}), (9, 3, {0, 4, 8}), (2, 5, {0, 1})],
+)
+def test_kept_cases_span_the_sweep(count, keep, expected):
+    assert tiers.choose_kept_cases(count, keep=keep) == expected
+
+
+@pytest.mark.sweep(keep=2)
+@pytest.mark.parametrize("position", ["first", "middle", "last"])
+def test_only_the_other_cases_of_a_sweep_are_slow(request, position):
+    is_slow = request.node.get_closest_marker("slow") is not None
+    assert is_slow == (position == "middle")

@@ -54,6 +54,7 @@ async def run_on_spare_nodes(state_dir, node_count, extra_pods):
     return len(harness.members.polls), sum("state" in event.data for event in engine.journal.events)
 
 
+@pytest.mark.slow
 async def test_reads_for_each_node_do_not_grow_with_the_nodes(tmp_path):
     (few, _), (many, _) = [await run_on_spare_nodes(tmp_path / str(count), count, 2) for count in (2, 20)]
     assert many / 20 <= few / 2

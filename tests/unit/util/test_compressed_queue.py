@@ -11,6 +11,7 @@ UNUSUAL_STRINGS = ("", "a\nb", "\x00", "終わり", "\udcff", "plain")
 SIZES = (0, 1, 7, BLOCK_SIZE - 1, BLOCK_SIZE, BLOCK_SIZE + 1, 3 * BLOCK_SIZE)
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize("seed", range(8))
 def test_queue_behaves_like_list(seed):
     rng = random.Random(seed)

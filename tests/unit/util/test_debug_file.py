@@ -85,6 +85,7 @@ def test_stalled_reader_blocks_nothing_and_drops_are_counted(tmp_path, monkeypat
     assert dropped + sum("xxx" in line for line in lines) == 2000
 
 
+@pytest.mark.slow
 def test_close_gives_up_on_a_stalled_reader(tmp_path, monkeypatch):
     monkeypatch.setattr(debug_file, "CLOSE_TIMEOUT", 0.01)
     os.mkfifo(fifo := tmp_path / "fifo")

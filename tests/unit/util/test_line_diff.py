@@ -51,6 +51,7 @@ def test_format_is_that_of_difflib(old, new):
     assert list(iter_unified_diff(old, new)) == list(difflib.unified_diff(old, new, lineterm=""))[2:]
 
 
+@pytest.mark.slow
 def test_scattered_changes_among_repeated_lines_are_found():
     partitions = {str(number): [1, 2, 3] for number in range(30_000)}
     old = json.dumps(partitions, indent=0).split("\n")

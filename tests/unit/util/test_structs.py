@@ -5,6 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.deadline import DEADLINE
 from zktui.maintenance.state.run_state import StepContext
 
@@ -30,6 +32,7 @@ WRONG = [
 ]
 
 
+@pytest.mark.slow
 def test_wrong_field_name_or_type_is_a_type_error(tmp_path):
     lines, file = [*HEADER, *(f"    {call}" for call in (*RIGHT, *WRONG))], tmp_path / "changes.py"
     file.write_text("\n".join(lines))

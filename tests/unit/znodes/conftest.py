@@ -3,9 +3,9 @@
 import pytest
 
 from tests.unit.clients.zookeeper.conftest import distribution  # noqa: F401 - a fixture
-from tests.unit.znodes.live import running_server
+from tests.unit.znodes.live import OLDER_RELEASES, running_server
 
-RELEASES = [pytest.param("current", marks=pytest.mark.smoke), "3.8.1", "3.6.4"]
+RELEASES = [pytest.param("current", marks=pytest.mark.smoke), *OLDER_RELEASES]
 
 
 @pytest.fixture(scope="module", params=RELEASES)

@@ -24,6 +24,7 @@ from zktui.config.settings import Settings
 from zktui.core.interfaces.znodes import ClientCredentials, Login
 from zktui.util.errors import ZktuiError
 
+OLDER_RELEASES = ("3.8.1", "3.6.4")
 PASSWORD = "secret"
 OPEN_ENTRY = "world:anyone:cdrwa"
 ANN, BOB = (f"digest:{make_digest_acl_credential(user, PASSWORD)}" for user in ("ann", "bob"))

@@ -16,6 +16,7 @@ from tests.unit.znodes.live import (
     ANN,
     BOB,
     DEFAULT_MAX_BUFFER,
+    OLDER_RELEASES,
     OPEN_ENTRY,
     CommandResult,
     CommandRunner,
@@ -325,6 +326,8 @@ def run_example(server, directory, capture, data) -> None:
         server.superuser.delete(example.area, recursive=True)
 
 
+# The fixture's own parameters would put the current release into `make test`.
+@pytest.mark.parametrize("server", [pytest.param("current", marks=pytest.mark.slow), *OLDER_RELEASES], indirect=True)
 @settings(max_examples=15, derandomize=True, phases=[Phase.generate], **HYPOTHESIS_SETTINGS)
 @given(st.data())
 def test_commands_do_what_their_plan_says(server, tmp_path, capfd, data):

@@ -21,6 +21,8 @@ from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.util.errors import BlockedError
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def run(monkeypatch, capsys):
@@ -81,6 +83,7 @@ async def test_rejected_change_suggests_nothing(run):
     assert await run(sim, "zktui rollout resume zk --yes") == (4, {})
 
 
+@pytest.mark.smoke
 async def test_resume_after_pause_with_member_down(run):
     sim = RolloutSimulator()
     sim.servers["zk-0"].broken = True

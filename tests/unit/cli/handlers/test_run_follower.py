@@ -29,6 +29,7 @@ def follow(monkeypatch, capsys):
     return follow
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("seed", range(3))
 async def test_healthy_reboot_prints_each_action_and_result_once(tmp_path, follow, seed):
     harness = make_work_harness(tmp_path, seed=seed)
@@ -69,6 +70,7 @@ async def test_verbose_has_the_steps_but_no_check_of_nothing(tmp_path, follow):
     assert any(event.data.get("check") == "volumes" for event in engine.journal.events)
 
 
+@pytest.mark.slow
 async def test_reboot_that_never_comes_is_printed_rarely(tmp_path, follow):
     harness = make_work_harness(tmp_path, reboots=False)
     engine = await start_run(harness, ("node-1",), replace(REBOOT, hold_timeout=700))
@@ -78,6 +80,7 @@ async def test_reboot_that_never_comes_is_printed_rarely(tmp_path, follow):
     assert "| node-1 | drained, cordoned |" in report and "boot ID unchanged" in report
 
 
+@pytest.mark.slow
 async def test_blocked_eviction_is_printed_once_with_its_remedy(tmp_path, follow):
     harness = make_work_harness(tmp_path, spare_nodes=0, ordered=False)
     harness.world.nodes["node-2"].unschedulable = True

@@ -148,6 +148,7 @@ async def test_monitor_is_rate_limited_and_drops_resolved_cause() -> None:
     await monitor.close()
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("is_hung", [False, True])
 async def test_run_quotes_why_pod_is_not_recreated(tmp_path: Path, is_hung: bool) -> None:
     harness, events = make_harness(tmp_path, ordered=False), FakeEvents(("sts-zk", 5, "FailedCreate", QUOTA_MESSAGE))

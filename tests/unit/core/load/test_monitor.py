@@ -142,6 +142,7 @@ async def test_frozen_leader_stalls_a_follower_that_still_serves_reads(harness):
     assert harness.history.samples[-1].write_rate is None
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize("seed", range(10))
 async def test_no_figure_is_false_across_elections_restarts_and_resets(harness, seed):
     rng = random.Random(seed)

@@ -35,6 +35,8 @@ from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, NodeCheck
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.report.node_work import collect_evidence
 
+pytestmark = pytest.mark.slow
+
 SPARES = ("node-4", "node-5")
 SHORT = {"hold_timeout": 90.0}
 POOL = "eks.amazonaws.com/nodegroup"
@@ -95,6 +97,7 @@ def assert_timed_out(run, check):
 # --- a healthy run
 
 
+@pytest.mark.smoke
 async def test_healthy_reboot_passes_every_check_and_waits_for_one_heartbeat(tmp_path):
     harness = make(tmp_path)
     add_workload(harness.world, *SPARES)

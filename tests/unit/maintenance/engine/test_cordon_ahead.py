@@ -229,6 +229,7 @@ def test_advice_never_asks_to_remove_the_run_annotation() -> None:
     assert removed == ["zktui/kept-", "cluster-autoscaler.kubernetes.io/scale-down-disabled-", f"{DO_NOT_DISRUPT}-"]
 
 
+@pytest.mark.slow
 def test_external_cordon_is_noted_and_pauses_once_on_member_node() -> None:
     scenario = make_scenario(
         ("node-1",),

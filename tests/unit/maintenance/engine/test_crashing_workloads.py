@@ -49,6 +49,7 @@ def test_replacement_of_a_crashing_pod_must_have_run_for_a_minute(age, is_awaite
     assert bool(later.apply(record_baseline).node.baseline.workloads) is is_awaited
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("kind", ["ReplicaSet", "Custom"])
 @pytest.mark.parametrize(("start_delay", "reason_code"), [(1.0, ""), (math.inf, "check-timeout")])
 async def test_only_the_stable_pods_of_a_workload_are_awaited(tmp_path, kind, start_delay, reason_code):

@@ -66,6 +66,7 @@ async def test_shortage_after_the_last_open_gate_still_stops_the_eviction(harnes
     assert list_member_evictions(harness) == []
 
 
+@pytest.mark.slow
 async def test_new_shortage_resists_an_override_and_ends_when_space_is_freed(harness):
     harness.cluster.on_evict = lambda pod: harness.members.storage.update({"zk-2": SHORT} if "zk" in pod.name else {})
     engine = await start_run(harness, ALL_NODES)

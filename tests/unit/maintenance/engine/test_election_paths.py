@@ -27,6 +27,7 @@ def harness(tmp_path):
     return harness
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("kind", list(PathKind))
 async def test_lost_paths_stop_the_review_until_they_are_acknowledged(harness, kind):
     harness.world.lose_paths(kind)
@@ -35,6 +36,7 @@ async def test_lost_paths_stop_the_review_until_they_are_acknowledged(harness, k
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
+@pytest.mark.slow
 async def test_path_that_is_lost_during_the_run_holds_the_next_eviction_and_is_retried_every_30_seconds(harness):
     harness.cluster.on_evict = lambda pod: harness.world.lose_paths(PathKind.ELECTION) if "zk" in pod.name else None
     engine = await start_run(harness, ALL_NODES)

@@ -27,6 +27,8 @@ from zktui.maintenance.model.options import Hold
 from zktui.maintenance.model.outcome import UnplannedKind
 from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
 
+pytestmark = pytest.mark.slow
+
 
 def record_pods_at_start(harness):
     """Make the command succeed, and return a list that gets the node's web pods and members at each start."""
@@ -67,6 +69,7 @@ def recreate_on_deletion(harness, workload, node, **fields):
     harness.world.remove_pod = remove_and_recreate
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("how", ["retry", "resume"])
 async def test_pod_that_only_an_uncached_list_shows_is_evicted_before_the_next_attempt(tmp_path, how):
     harness, engine = await fail_command(tmp_path)

@@ -57,6 +57,7 @@ async def fail_renewals(tmp_path, *phases):
     return harness, failures
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(
     "phases",
     [[(FORBIDDEN, 35)], [(REFUSED, 200), (FORBIDDEN, 5)], [(FORBIDDEN, 3), (REFUSED, 60), (FORBIDDEN, 5)]],
@@ -90,6 +91,7 @@ async def test_403_for_a_lease_that_the_run_never_held_fails_it_at_once(tmp_path
     assert (run.reason_code, run.outcome.is_resumable) == ("forbidden", False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seconds", "code"), [(75, ""), (1000, "node-not-ready")])
 async def test_run_waits_for_a_next_node_that_is_briefly_not_ready(tmp_path, seconds, code):
     """The node controller marks healthy nodes NotReady after a restart of the API server."""

@@ -204,6 +204,7 @@ async def assert_given_back(harness, timeout):
     assert harness.world.find_pod("zk-0").joined
 
 
+@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("world", [{}, *WORLDS.values()], ids=["spare node", *WORLDS])
 async def test_storage_pod_leaves_after_the_member(tmp_path, world):
     harness, _ = await start_guarded_run(tmp_path, GuardKind.STORAGE, **world)
@@ -211,6 +212,7 @@ async def test_storage_pod_leaves_after_the_member(tmp_path, world):
     assert [pod.name.partition(".")[0] for pod in harness.world.evicted] == ["web-1", "zk-0", "storage"]
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("is_resumed", [False, True])
 @pytest.mark.parametrize("world", WORLDS.values(), ids=WORLDS)
 async def test_pdb_that_never_opens_costs_the_member_two_minutes(tmp_path, world, is_resumed):
@@ -223,6 +225,7 @@ async def test_pdb_that_never_opens_costs_the_member_two_minutes(tmp_path, world
     await assert_given_back(harness, timeout=30)
 
 
+@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("timeout", [19, 20, 21, 60])
 async def test_timeout_never_leaves_the_member_without_its_node(tmp_path, timeout):
     harness, _ = await start_guarded_run(
@@ -231,6 +234,7 @@ async def test_timeout_never_leaves_the_member_without_its_node(tmp_path, timeou
     await assert_given_back(harness, timeout + 5)
 
 
+@pytest.mark.slow
 async def test_resume_after_a_give_back_waits_again_and_finishes_once_the_pdb_opens(tmp_path):
     harness, engine = await start_guarded_run(tmp_path, GuardKind.SINGLETON, spare_nodes=0)
     await assert_given_back(harness, timeout=150)

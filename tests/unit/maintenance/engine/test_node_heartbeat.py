@@ -16,6 +16,8 @@ from zktui.core.interfaces import NoResponse, Rejection
 from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 
+pytestmark = pytest.mark.slow
+
 OPTIONS = replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 20.0))
 
 
@@ -38,6 +40,7 @@ def is_waiting(harness):
     return "uncordon node-4" not in harness.cluster.calls and "evict zk-1" not in harness.cluster.calls
 
 
+@pytest.mark.smoke
 async def test_powered_off_node_stays_cordoned_until_heartbeat_and_ready(tmp_path):
     harness, engine = await power_off_during_hold(tmp_path)
     node = harness.world.nodes["node-4"]

@@ -31,10 +31,13 @@ from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.state.journal import to_json
 
+pytestmark = pytest.mark.slow
+
 ALL_NODES = ("node-1", "node-2", "node-3", "node-4")
 ALL_CHOICES = (WorkChoice.RETRY, WorkChoice.CONTINUE, WorkChoice.LEAVE)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("code", [0, 255])
 async def test_each_node_is_rebooted_once_while_empty_and_cordoned(tmp_path, code):
     harness = make_work_harness(tmp_path, code=code)

@@ -156,6 +156,7 @@ async def test_request_reaches_the_operator_that_moves_a_pod_behind_a_closed_pdb
     assert "From the review" in warnings and "Evicti" not in warnings
 
 
+@pytest.mark.slow
 async def test_refused_pod_is_retried_every_five_seconds_and_costs_nothing_else(tmp_path):
     harness = make_harness(tmp_path)
     broker = add_guarded_pod(harness.world, NODE, GuardKind.BROKER).pod

@@ -26,6 +26,8 @@ from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 
+pytestmark = pytest.mark.slow
+
 LEAVE = replace(FAST_OPTIONS, hold=Hold(HoldKind.LEAVE))
 
 
@@ -69,6 +71,7 @@ async def test_run_without_faults_reports_nothing_unplanned_under_any_poll_timin
     assert (run.status, run.unplanned, harness.world.elections) == (RunStatus.DONE, (), 1)
 
 
+@pytest.mark.smoke
 async def test_outage_right_after_the_runs_own_election_is_unplanned(tmp_path):
     harness = make_work_harness(tmp_path, spare_nodes=0)
     world, old_leader = harness.world, harness.world.pods[harness.world.leader]

@@ -14,6 +14,8 @@ from zktui.maintenance.model.outcome import UnplannedKind
 from zktui.maintenance.model.run import NodeStep, RunStatus
 from zktui.maintenance.report.model import build_report
 
+pytestmark = pytest.mark.slow
+
 OPTIONS = replace(REBOOT, acknowledged=frozenset({"elections"}))
 
 
@@ -76,6 +78,7 @@ async def test_pause_at_a_terminal_waits_for_the_user_and_ignores_the_timeout(tm
     assert engine.run.status is RunStatus.PAUSED
 
 
+@pytest.mark.smoke
 async def test_timeout_ends_a_pause_without_a_terminal(tmp_path):
     harness, _ = await pause_between_nodes(tmp_path, cordon, timeout=30.0)
     paused_at = harness.clock.now()

@@ -19,6 +19,8 @@ from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.options import Hold, HoldKind, Until
 from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
 
+pytestmark = pytest.mark.slow
+
 SCALE_DOWN, DISRUPT = "cluster-autoscaler.kubernetes.io/scale-down-disabled", "karpenter.sh/do-not-disrupt"
 OWN = {DISRUPT: "true"}
 """An annotation that the user has set, and that must survive."""
@@ -37,6 +39,7 @@ def get_annotations(harness):
     return {key: value for key, value in harness.world.nodes["node-4"].annotations.items() if key != "zktui/run"}
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("before", [OWN, PROTECTED], ids=["untouched", "left by another run"])
 async def test_node_is_protected_during_its_reboot_and_restored_after_it(tmp_path, before):
     harness, _ = await start_reboot(tmp_path, annotations=before)

@@ -27,6 +27,8 @@ from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport, build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS
 
+pytestmark = pytest.mark.slow
+
 
 def make_report(engine: Engine) -> RunReport:
     return build_report(engine.journal.events)
@@ -80,6 +82,7 @@ async def test_report_of_rolling_maintenance_matches_simulated_cluster(tmp_path:
     assert {point.allowed for point in report.budget_points} == {0, 1}
 
 
+@pytest.mark.smoke
 async def test_report_is_written_next_to_journal_and_read_back(tmp_path: Path) -> None:
     harness = make_recording_harness(tmp_path)
     engine = await start_run(harness, ("node-1",))

@@ -26,6 +26,8 @@ from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
 from zktui.util.text import format_rfc3339
 
+pytestmark = pytest.mark.slow
+
 LONG_HOLD = replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 30.0))
 
 
@@ -41,6 +43,7 @@ def read_count(harness: Harness) -> dict:
     return count
 
 
+@pytest.mark.smoke
 async def test_expiries_under_both_leaders_are_counted_beside_their_steps(tmp_path: Path) -> None:
     harness = make_harness(tmp_path)
     harness.members.expired.update({pod.uid: 40 for pod in harness.world.list_members()})

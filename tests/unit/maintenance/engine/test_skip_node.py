@@ -151,6 +151,7 @@ def test_skip_in_paused_run_takes_effect_on_resume(snapshot) -> None:
     assert uncordoned_at - paused_at >= 5, "the node was uncordoned while paused"
 
 
+@pytest.mark.slow
 def test_run_killed_during_skip_completes_after_resume() -> None:
     """The skip is recorded in the Lease."""
     baseline = run_with_skip(at_step(NodeStep.DRAIN))

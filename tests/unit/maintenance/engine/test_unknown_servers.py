@@ -85,6 +85,7 @@ async def test_pod_annotated_as_not_zookeeper_only_warns(tmp_path: Path) -> None
     assert len(warnings) == 2 and all("zktui/zookeeper=false" in text for text in warnings)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("add_pods", [add_podset, add_deployments])
 @pytest.mark.parametrize("reachable", [True, False])
 async def test_unknown_servers_are_evicted_one_at_a_time_across_nodes(
@@ -115,6 +116,7 @@ async def test_unreachable_successor_of_reachable_server_is_not_rejoined(tmp_pat
     assert len(workload.evicted) >= 3 and not relied_on_readiness(harness)
 
 
+@pytest.mark.slow
 async def test_down_server_blocks_eviction_of_sibling(tmp_path: Path) -> None:
     harness, workload = make_workload_harness(tmp_path)
     add_podset(workload)
@@ -220,6 +222,7 @@ async def test_manually_recreated_bare_pod_unblocks_next_eviction(tmp_path: Path
     assert run.status is RunStatus.DONE and workload.evicted == ["one", "two"]
 
 
+@pytest.mark.slow
 async def test_resumed_run_still_waits_for_previously_evicted_server(tmp_path: Path) -> None:
     harness, workload = make_workload_harness(tmp_path)
     add_podset(workload)

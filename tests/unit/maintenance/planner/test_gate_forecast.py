@@ -53,6 +53,7 @@ def make_cluster(rng):
     return cluster
 
 
+@pytest.mark.sweep(keep=4)
 @pytest.mark.parametrize("seed", [*range(60), 132, 555])
 async def test_go_completes_and_no_go_evicts_no_member(tmp_path, seed):
     rng = random.Random(seed)

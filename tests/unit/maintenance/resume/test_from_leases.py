@@ -112,6 +112,7 @@ async def test_late_lease_write_of_killed_process_does_not_stop_the_resume(tmp_p
     await assert_run_completes(harness, service)
 
 
+@pytest.mark.slow
 async def test_remote_takeover_needs_lease_expiry_and_confirmation(tmp_path: Path) -> None:
     harness = make_resume_harness(tmp_path)
     engine = await start_and_kill_run(harness)
@@ -214,6 +215,7 @@ async def test_unreadable_lease_is_not_reported_as_deleted(
         await harness.run_until_complete(service.resume(unfinished))
 
 
+@pytest.mark.slow
 async def test_lease_decides_between_concurrent_resumes(tmp_path: Path) -> None:
     harness = make_resume_harness(tmp_path)
     engine = await start_and_kill_run(harness)

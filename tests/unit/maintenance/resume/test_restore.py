@@ -71,6 +71,7 @@ def test_run_killed_while_member_waits_for_uncordon_resumes(local: bool) -> None
         run_schedule(make_kill_schedule(kill_at, same_machine=local, spare_nodes=0)).assert_completed()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shard", range(4))
 def test_run_killed_at_any_input_resumes_remotely_without_double_eviction(shard: int) -> None:
     """The other machine has different clocks, and only the Lease shows what was sent."""
@@ -176,6 +177,7 @@ def test_only_one_of_two_concurrent_resumes_continues() -> None:
         assert loser.state.run.reason_code in ("lease-lost", "taken-over")
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("replaced", [False, True], ids=["deleted", "replaced"])
 def test_resume_succeeds_when_node_was_deleted_or_replaced(replaced: bool) -> None:
     """There is nothing to uncordon, and a new node of the same name is never modified."""
@@ -196,6 +198,7 @@ def test_resume_succeeds_when_node_was_deleted_or_replaced(replaced: bool) -> No
             assert sim.world.nodes["node-1"].version == 99, "the replacement node was modified"
 
 
+@pytest.mark.slow
 def test_abandon_reports_cordoned_nodes_and_changes_nothing() -> None:
     for kill_at in list_kill_points()[4::5]:
         sim = run_schedule(make_kill_schedule(kill_at, abandoning=True))

@@ -31,6 +31,8 @@ from zktui.maintenance.state.exec_output import format_header
 from zktui.tui.maintenance.panels.node_state import build_node_states
 from zktui.tui.maintenance.panels.summary import build_outcome_rows
 
+pytestmark = pytest.mark.slow
+
 
 async def find_free_run(harness):
     while True:
@@ -74,6 +76,7 @@ async def test_node_reboots_at_most_once_wherever_the_run_is_cut_off(tmp_path, e
         assert (starts, run.status, harness.world.nodes["node-4"].info.boot_id) == (1, RunStatus.DONE, "boot-2")
 
 
+@pytest.mark.smoke
 async def test_resume_waits_for_a_running_command_although_the_node_has_rebooted(tmp_path):
     harness = make_work_harness(tmp_path, seconds=100)
     await start_run(harness, ("node-4",), REBOOT)

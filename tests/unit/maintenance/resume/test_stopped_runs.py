@@ -29,6 +29,8 @@ from zktui.maintenance.state.run_history import (
     find_finished_since,
 )
 
+pytestmark = pytest.mark.slow
+
 NODES = ("node-4", "node-5", "node-6")
 OPTIONS = replace(REBOOT, cordon_ahead=False)
 
@@ -113,6 +115,7 @@ async def test_resume_does_not_skip_what_an_earlier_run_has_finished(harness, el
     assert list_started(harness) == [*NODES]
 
 
+@pytest.mark.smoke
 async def test_outdated_journal_does_not_repeat_what_the_run_finished_elsewhere(harness):
     stopped, own = await stop_between_nodes(harness), harness.service
     harness.service = harness.create_service(harness.state_dir / "other", harness.launcher, "bob@desk")

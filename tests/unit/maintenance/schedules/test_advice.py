@@ -193,6 +193,7 @@ def _fail_to_write(event, *, sync=True):
     raise JournalError("The disk is full.")
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("seed", range(8 * int(os.environ.get("SCHEDULES", "1"))))
 async def test_following_the_advice_is_safe_and_completes_the_run(tmp_path, seed):
     schedule = AdviceSchedule(tmp_path, seed)

@@ -1,7 +1,7 @@
 """Random schedules of faults. A failure prints its seed and the command that replays it.
 
-`make test` runs the same seeds on every machine, and `make test-all` also explores new ones. `SCHEDULES=10 pytest …`
-explores ten times as many. `SEED=stormy:17 pytest … -s` replays one schedule and prints its log.
+`make test` and `make test-slow` run the same seeds on every machine, and `make test-all` also explores new ones.
+`SCHEDULES=10 pytest …` explores ten times as many. `SEED=stormy:17 pytest … -s` replays one schedule with its log.
 """
 
 from __future__ import annotations
@@ -68,6 +68,13 @@ def run_schedule(mix: str, seed: int, coverage: Coverage) -> Schedule:
     return schedule
 
 
+@pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
+@pytest.mark.parametrize("mix", NEW_SEED_COUNTS)
+def test_invariants_hold_for_one_seed(mix: str) -> None:
+    run_schedule(mix, FIXED_SEEDS[0], Coverage())
+
+
+@pytest.mark.slow
 @pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
 @pytest.mark.parametrize("mix", NEW_SEED_COUNTS)
 def test_invariants_hold_for_fixed_seeds(mix: str) -> None:
@@ -238,6 +245,7 @@ def _make_detecting_schedule(rule: str, seed: int) -> Schedule:
     return make_schedule(tuple(NEW_SEED_COUNTS)[seed % len(NEW_SEED_COUNTS)], seed)
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
 @pytest.mark.parametrize("rule", _make_mutations())
 def test_schedules_detect_broken_rule(

@@ -393,6 +393,7 @@ def is_feasible_by_reference(member: Pod, node: Node, others: list[Pod], nodes: 
     return True
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize("seed", range(8))
 def test_affinity_and_spread_match_reference_implementation(seed: int) -> None:
     rng = random.Random(seed)

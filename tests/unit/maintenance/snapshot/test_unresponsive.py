@@ -51,6 +51,7 @@ async def break_follower(folder, voters, fault):
     return harness, pod
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize("voters", [3, 5])
 @pytest.mark.parametrize("fault", ["frozen", "partitioned", "crash-looping"])
 async def test_node_of_unresponsive_member_can_be_drained(tmp_path, voters, fault):

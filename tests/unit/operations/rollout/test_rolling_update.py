@@ -69,6 +69,7 @@ async def test_rollout_blocks_when_member_does_not_rejoin() -> None:
     assert (sim.partition, sim.annotations[HELD_ANNOTATION]) == (2, "0")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("request_name", ["list_statefulsets", "list_pods"])
 async def test_failed_read_never_releases_partition_early(monkeypatch, request_name: str) -> None:
     """Fail each read in turn. A failed read lists no outdated pods, which must not count as a finished update."""

@@ -38,6 +38,8 @@ from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
 from zktui.operations.summary import ObstacleCode, ProgressKind
 
+pytestmark = pytest.mark.slow
+
 SCRIPTS = RequiredObject("ConfigMap", "scripts")
 SPEC_WITHOUT_VOLUME = PodSpec(containers=(Container("zookeeper", "zookeeper:3.9"),), durable_volumes=())
 
@@ -65,6 +67,7 @@ async def test_override_does_not_waive_spare_voter() -> None:
     assert (result.status, sim.partitions) == (RolloutStatus.BLOCKED, [5])
 
 
+@pytest.mark.smoke
 async def test_unsynced_follower_blocks_rollout() -> None:
     sim = RolloutSimulator(synced_followers=1)
     result, _ = await run_rollout(sim)

@@ -26,6 +26,8 @@ from zktui.operations.rollout.takeover import UNCHECKED_WARNING, ChangeOutcome
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
 from zktui.operations.summary import ProgressKind
 
+pytestmark = pytest.mark.slow
+
 ALL = ("zk-2", "zk-1", "zk-0")
 
 
@@ -95,6 +97,7 @@ async def test_reset_before_first_poll(monkeypatch, change, unchecked):
     assert (result.elections, sim.partitions) == (sim.epoch - 1, [3])
 
 
+@pytest.mark.smoke
 async def test_reset_at_closed_gate_reports_quorum_loss():
     sim = RolloutSimulator()
     sim.servers["zk-0"].broken = True

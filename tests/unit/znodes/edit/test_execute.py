@@ -226,6 +226,7 @@ def test_overwrite_exposes_neither_new_nor_old_secret(tmp_path, source_is_privat
     assert client.dump()["/target"] == client.dump()["/source"]
 
 
+@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize(
     "edit",
     [

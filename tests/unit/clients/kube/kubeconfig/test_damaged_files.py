@@ -32,6 +32,7 @@ YAML_FRAGMENTS = (
 )
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("seed", range(3))
 def test_mutated_kubeconfig_is_loaded_or_rejected_without_leak(seed, tmp_path):
     rng, file = random.Random(seed), tmp_path / "config"

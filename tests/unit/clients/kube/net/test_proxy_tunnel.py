@@ -64,6 +64,7 @@ def connect_via_proxy(
     return connect(str(folder / "config"), timeouts=Timeouts(1, 1, 1), intervals=FAST_INTERVALS)
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize("credentials", [None, ("ops", PASSWORD)], ids=["no auth", "password"])
 @pytest.mark.parametrize("scheme", ["http", "https", "socks5", "socks5h"])
 async def test_all_traffic_goes_through_proxy(

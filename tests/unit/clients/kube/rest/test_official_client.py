@@ -49,6 +49,7 @@ sys.meta_path.insert(0, RequirePackageInit)
 """
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(
     ("prelude", "loaded"),
     [("", set()), (REQUIRE_PACKAGE_INIT, FULL_CLIENT_MODULES), ("import kubernetes", FULL_CLIENT_MODULES)],
