@@ -18,7 +18,7 @@ from tests.scenarios.cluster import wait_for
 from tests.scenarios.waits import restore_cluster
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture
 def kwok_plane(tmp_path_factory: pytest.TempPathFactory) -> Generator[ControlPlane]:
     """A real control plane with four nodes simulated by kwok."""
     skip_if_unmet(requirements.check_kwok())
