@@ -47,7 +47,7 @@ HEAVY_PATHS = (
     "unit/demo/test_cluster.py",
     "unit/demo/test_node_command.py",
 )
-"""The files and directories that `make unit` leaves to `make test`, apart from the tables of rules in them."""
+"""The files and directories that `make unit` leaves out, apart from the tables of rules in them."""
 
 
 def pytest_configure(config: pytest.Config) -> None:

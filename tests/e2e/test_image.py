@@ -120,6 +120,7 @@ def test_status_shows_the_modes_that_the_servers_report(jobs, harness):
     assert {member["pod"]: member["role"] for member in ensemble["members"]} == harness.read_modes()
 
 
+@pytest.mark.weekly
 def test_job_drains_another_node_and_leaves_its_report_on_the_volume(jobs, harness, tmp_path):
     follower = find_follower(harness)
     with monitor_ensemble(harness, tmp_path / "client.log") as monitor:

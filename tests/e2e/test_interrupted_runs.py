@@ -88,6 +88,7 @@ def forbid_evictions(harness: DrainHarness) -> Generator[None]:
         harness.kubectl("wait", "pdb/zk-pdb", f"--for=jsonpath={{.status.disruptionsAllowed}}={allowed}")
 
 
+@pytest.mark.weekly
 def test_run_terminated_between_nodes_resumes_and_reboots_each_node_once(
     harness: DrainHarness, gated: GatedCommand, short_tmp_path: Path
 ) -> None:

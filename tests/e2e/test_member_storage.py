@@ -56,6 +56,7 @@ def test_image_volume_hides_the_pvc(live_cluster, deploy):
     assert drill.code == EXIT_NO_GO and "VOLUME" in drill.out + drill.err, drill
 
 
+@pytest.mark.weekly
 def test_full_file_system_stops_the_plan(live_cluster, deploy):
     cluster, in_namespace = live_cluster, ("-n", NAMESPACE)
     assert not list_stops(cluster, deploy(3))

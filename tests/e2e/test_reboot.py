@@ -6,6 +6,8 @@ import shlex
 import signal
 from pathlib import Path
 
+import pytest
+
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.e2e.drain_methods import NODES, DrainHarness
 from tests.e2e.measure import measure_once, monitor_ensemble
@@ -21,6 +23,7 @@ def read_lease_holder(harness: DrainHarness) -> str:
     return harness.kubectl("get", "lease", "zktui-maintenance", "-o", "jsonpath={.spec.holderIdentity}")
 
 
+@pytest.mark.weekly
 def test_one_command_reboots_every_node_with_three_evictions_and_one_election(
     harness: DrainHarness, short_tmp_path: Path
 ) -> None:
@@ -79,6 +82,7 @@ def test_run_killed_during_command_resumes_and_reboots_each_node_once(
     assert list_cordoned_nodes(harness) == []
 
 
+@pytest.mark.weekly
 def test_node_that_never_returns_stops_run_with_quorum_intact(harness: DrainHarness, short_tmp_path: Path) -> None:
     cluster, before = harness.cluster, harness.list_members()
     # The spare node is first and returns. The next one, which had a member, stays off.

@@ -145,6 +145,7 @@ def drain_until_blocked_by_pdb(
     return offered[1]
 
 
+@pytest.mark.weekly
 def test_tutorial_maintenance_chapter(live_cluster: RealCluster, terminal: Terminal) -> None:
     # With four nodes and three members there are no extra nodes to cordon. The PDB allows one disruption.
     before = get_pod_nodes(live_cluster)

@@ -35,9 +35,12 @@ def wait_until_dns_forgets_the_service(cluster, shape):
     wait_for("the cached addresses to expire", lambda: all(map(is_unknown, names)), interval=1.0)
 
 
-@pytest.mark.real
 @pytest.mark.parametrize(
-    ("deleted", "code"), [("service/zk-hs", "peer-connections"), ("configmap/settings", "missing-dependency")]
+    ("deleted", "code"),
+    [
+        pytest.param("service/zk-hs", "peer-connections", marks=pytest.mark.real),
+        ("configmap/settings", "missing-dependency"),
+    ],
 )
 def test_pruned_object_stops_every_restart_until_it_is_restored(empty_cluster, folder, deleted, code):
     cluster, shape = empty_cluster, make_shape(f"no-{deleted.partition('/')[0]}")
