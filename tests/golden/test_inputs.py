@@ -102,6 +102,7 @@ def list_finding_codes(call, constants):
                 yield constants[argument.id]
 
 
+@pytest.mark.slow
 def test_literals():
     """No small sample shows all of these names, so they are collected from the source."""
     strings, lines = set(), set()

@@ -135,6 +135,7 @@ async def test_single_chapter_runs_alone_and_has_own_age(world: FakeWorld, sessi
         assert "5m" in read_status(pilot)
 
 
+@pytest.mark.slow
 async def test_sanity_check_runs_only_after_confirmation(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await run_checks_in_pane(pilot, world)
@@ -206,6 +207,7 @@ async def test_hiding_passing_checks_shows_hint_when_all_pass(world: FakeWorld, 
         assert read_details(pilot) == ""
 
 
+@pytest.mark.slow
 async def test_y_copies_patch_or_falls_back_to_manual_command(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await run_checks_in_pane(pilot, world)
@@ -222,6 +224,7 @@ async def test_y_copies_patch_or_falls_back_to_manual_command(world: FakeWorld, 
         )
 
 
+@pytest.mark.slow
 async def test_enter_maximizes_details_and_escape_goes_back_one_level(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=NARROW) as pilot:
         await run_checks_in_pane(pilot, world)

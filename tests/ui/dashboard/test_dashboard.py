@@ -60,6 +60,7 @@ def harness(world, session):
     return Harness(world, session)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [SMALL, (120, 36)])
 async def test_members_pane_shows_current_load(harness, size):
     async with harness.open(size):
@@ -73,6 +74,7 @@ async def test_members_pane_shows_current_load(harness, size):
     assert not harness.members.requests["cons"]
 
 
+@pytest.mark.slow
 async def test_servers_without_counters_mark_their_average_and_say_what_to_enable(harness):
     for server in harness.members.servers.values():
         server.has_sources = False
@@ -123,6 +125,7 @@ async def test_dashboard_lists_clients_paths_and_elections(world, harness, monke
         assert not harness.members.requests["cons"]
 
 
+@pytest.mark.slow
 async def test_many_clients_are_read_on_request_and_only_visible_ones_are_looked_up(harness):
     harness.server.client_rates = {session: session for session in range(10_001, 15_001)}
     async with harness.open(SMALL) as pilot:
@@ -138,6 +141,7 @@ async def test_many_clients_are_read_on_request_and_only_visible_ones_are_looked
         assert len(harness.looked_up) == read_screen(pilot).count("shop/cart")
 
 
+@pytest.mark.slow
 async def test_small_screen_pages_through_the_charts(harness):
     async with harness.open(SMALL) as pilot:
         await harness.see("H dashboard")
@@ -147,6 +151,7 @@ async def test_small_screen_pages_through_the_charts(harness):
             assert read_screen(pilot).count("-30s") == 2
 
 
+@pytest.mark.slow
 async def test_dashboard_closes_when_its_ensemble_is_deleted(world, harness):
     async with harness.open(SMALL) as pilot:
         await pilot.press("H")

@@ -232,6 +232,7 @@ def test_health_line_shows_no_leader_instead_of_serving_count() -> None:
 # -- on the screen
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [(80, 23), (120, 36)])
 async def test_banner_shows_quorum_loss_of_other_ensemble(
     world: FakeWorld, session: Session, size: tuple[int, int]
@@ -253,6 +254,7 @@ async def test_banner_shows_quorum_loss_of_other_ensemble(
         assert text[len(lines)].endswith("since 14:13:20  e ensembles")
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(
     "kinds", [API_SOURCES, (SourceKind.NODES,), (SourceKind.MEMBERS,)], ids=["all API sources", "nodes", "members"]
 )
@@ -270,6 +272,7 @@ async def test_long_login_error_keeps_its_trailing_hint(world: FakeWorld, sessio
         assert "Run aws sso login --profile prod" in text
 
 
+@pytest.mark.slow
 async def test_ensemble_list_opens_at_ensemble_without_quorum(world: FakeWorld, session: Session) -> None:
     add_ensemble(world)
     async with ZktuiApp(session).run_test(size=(80, 23)) as pilot:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any, cast
 
+import pytest
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
@@ -150,6 +151,7 @@ async def test_member_details_show_pod_status_events_and_sanitized_yaml(world: F
         await wait_until(pilot, lambda: "quorum 3/3" in read_screen(pilot))
 
 
+@pytest.mark.slow
 async def test_node_details_show_who_cordoned_node(world: FakeWorld, session: Session) -> None:
     api = FakeObjects(node_1=make_node_document(get_uid(world, "node-1")))
     async with ZktuiApp(with_objects(session, api)).run_test(size=WIDE) as pilot:
@@ -161,6 +163,7 @@ async def test_node_details_show_who_cordoned_node(world: FakeWorld, session: Se
     assert "zk-0  Running" in text
 
 
+@pytest.mark.slow
 async def test_uncordon_asks_for_confirmation_and_names_who_cordoned(world: FakeWorld, session: Session) -> None:
     world.upsert(SourceKind.NODES, make_node("node-1", unschedulable=True))
     api = FakeObjects(node_1=make_node_document(get_uid(world, "node-1")))
@@ -175,6 +178,7 @@ async def test_uncordon_asks_for_confirmation_and_names_who_cordoned(world: Fake
         await wait_until(pilot, lambda: not is_cordoned(world))
 
 
+@pytest.mark.slow
 async def test_refused_cordon_is_reported_with_its_hint(world: FakeWorld, session: Session, monkeypatch) -> None:
     async def refuse(node, *, unschedulable):
         raise LeaseHeldError("Lease held by ann.", "Try later.")
@@ -210,6 +214,7 @@ def test_secret_env_values_are_redacted_at_any_depth() -> None:
     assert document["spec"]["x"][0]["y"]["value"] == "abc"  # pyright: ignore[reportArgumentType, reportIndexIssue]
 
 
+@pytest.mark.slow
 async def test_pdb_details_show_spec_status_and_pods(world, session):
     status = {"disruptionsAllowed": 0, "currentHealthy": 2, "desiredHealthy": 2, "expectedPods": 3}
     status["disruptedPods"] = {"zk-2": format_time_ago(20)}
@@ -222,6 +227,7 @@ async def test_pdb_details_show_spec_status_and_pods(world, session):
             assert expected in read_screen(pilot)
 
 
+@pytest.mark.slow
 async def test_owner_chain_is_followed_by_uid(world, session):
     def make_owned_document(uid, kind, name):
         owner = {"apiVersion": "apps/v1", "kind": kind, "name": name, "uid": name, "controller": True}

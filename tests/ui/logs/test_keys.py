@@ -275,6 +275,7 @@ async def test_election_is_marked_with_its_time(world: FakeWorld, session: Sessi
         assert read_lines(driver.pane.log_view)[6].startswith("14:13:20")
 
 
+@pytest.mark.slow
 async def test_incident_event_jumps_to_log_lines_at_its_time(world: FakeWorld, tmp_path: Path) -> None:
     uid = "uid-zk-1"
     slow_fsync = "fsync-ing the write ahead log in SyncThread:1 took 4210ms which will"
@@ -378,6 +379,7 @@ def test_marker_stamp_is_formatted_from_timestamp() -> None:
     assert format_log_stamp(TIMESTAMP) == "2026-09-21T14:13:20Z"
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("padding", ["x" * 300, "漢" * 90])
 async def test_match_beyond_the_right_edge_is_shown(world, session, padding):
     async with open_log_pane(world, session) as (driver, pilot):

@@ -57,6 +57,7 @@ async def test_finding_must_be_acknowledged_before_start(tmp_path: Path) -> None
         await wizard.wait_for_screen(RunScreen)
 
 
+@pytest.mark.slow
 async def test_remediation_is_applied_and_plan_is_reviewed_again(tmp_path: Path) -> None:
     async with start_wizard(tmp_path, FakeMaintenanceService(run_states.make_review_plan(FindingLevel.INFO))) as wizard:
         await wizard.press("enter")
@@ -116,6 +117,7 @@ async def test_c_is_disabled_for_single_node(tmp_path: Path) -> None:
         assert "Cordon ahead" not in wizard.enabled_hints
 
 
+@pytest.mark.slow
 async def test_leaving_review_keeps_marks_and_options(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:
         await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
@@ -160,6 +162,7 @@ async def test_plan_with_stop_finding_cannot_be_started(tmp_path: Path) -> None:
         assert wizard.service.engine is None
 
 
+@pytest.mark.slow
 async def test_read_only_mode_reviews_but_does_not_start(tmp_path: Path) -> None:
     async with start_wizard(tmp_path, FakeMaintenanceService(read_only=True)) as wizard:
         await wizard.press("enter")
@@ -171,6 +174,7 @@ async def test_read_only_mode_reviews_but_does_not_start(tmp_path: Path) -> None
         assert wizard.service.engine is None
 
 
+@pytest.mark.slow
 async def test_confirmed_review_starts_run(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:
         await wizard.press("enter")
@@ -189,6 +193,7 @@ async def test_confirmed_review_starts_run(tmp_path: Path) -> None:
         await wizard.wait_for_screen(MainScreen)
 
 
+@pytest.mark.slow
 async def test_irreversible_data_loss_requires_typed_confirmation(tmp_path: Path) -> None:
     plan = run_states.make_plan(Options(delete_emptydir_data=True))
     async with start_wizard(tmp_path, FakeMaintenanceService(plan)) as wizard:
@@ -203,6 +208,7 @@ async def test_irreversible_data_loss_requires_typed_confirmation(tmp_path: Path
         await wizard.wait_for_screen(RunScreen)
 
 
+@pytest.mark.slow
 async def test_start_error_is_shown_in_review(tmp_path: Path) -> None:
     service = FakeMaintenanceService()
     service.start_error = RunInProgressError("Another run is under way.", "Wait for it.")
@@ -218,6 +224,7 @@ async def test_start_error_is_shown_in_review(tmp_path: Path) -> None:
         assert wizard.app.screen.query_one(StatusBanner).headline.message == "Another run is under way. Wait for it."
 
 
+@pytest.mark.slow
 async def test_note_from_review_is_kept_and_passed_to_run(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:
         await wizard.press("enter")
@@ -280,6 +287,7 @@ def test_plan_with_closed_gate_is_not_ready() -> None:
     assert (headline.severity, headline.label) == (Severity.WAITING, "NOT NOW")
 
 
+@pytest.mark.slow
 async def test_enter_is_advertised_and_opens_confirmation(tmp_path):
     async with start_wizard(tmp_path) as wizard:
         await wizard.press("enter")
@@ -310,6 +318,7 @@ async def test_held_enter_of_previous_screen_does_not_open_confirmation(tmp_path
         assert wizard.service.engine is None
 
 
+@pytest.mark.slow
 async def test_enter_held_during_slow_review_does_not_open_confirmation(tmp_path):
     service = FakeMaintenanceService()
     service.gate.clear()
@@ -322,6 +331,7 @@ async def test_enter_held_during_slow_review_does_not_open_confirmation(tmp_path
         assert isinstance(wizard.app.screen, ReviewScreen)
 
 
+@pytest.mark.slow
 async def test_details_are_folded_until_their_key_is_pressed(tmp_path):
     async with start_wizard(tmp_path, size=SIZES[0]) as wizard:
         await wizard.press("enter")
@@ -334,6 +344,7 @@ async def test_details_are_folded_until_their_key_is_pressed(tmp_path):
         assert read_screen(wizard.pilot) == folded
 
 
+@pytest.mark.slow
 async def test_read_only_review_offers_no_fix(tmp_path):
     service = FakeMaintenanceService(run_states.make_review_plan(FindingLevel.INFO), read_only=True)
     async with start_wizard(tmp_path, service) as wizard:

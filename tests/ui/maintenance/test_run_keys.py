@@ -70,6 +70,7 @@ async def test_held_key_stays_rejected_until_it_is_released():
     assert guard.admit_press()
 
 
+@pytest.mark.slow
 async def test_held_uncordon_key_is_rejected_even_if_it_repeats_after_the_guard_has_opened(tmp_path):
     async with open_run(tmp_path, STATES["hold"]()) as wizard:
         await wizard.press("l")
@@ -92,6 +93,7 @@ async def test_pause_never_waits(tmp_path):
         assert [command.kind for command in wizard.engine.commands] == [CommandKind.PAUSE]
 
 
+@pytest.mark.slow
 async def test_advertised_skip_key_is_unused_on_the_previous_screens(tmp_path):
     async with open_run(tmp_path, STATES["gates"]()) as wizard:
         hint = next(hint for hint in wizard.app.screen.query_one(KeyBar).hints if hint.description == "Skip")
@@ -102,6 +104,7 @@ async def test_advertised_skip_key_is_unused_on_the_previous_screens(tmp_path):
     assert not {hint.keys, hint.click_key} & taken
 
 
+@pytest.mark.slow
 async def test_skip_is_dropped_if_the_run_has_reached_another_node(tmp_path):
     run = STATES["gates"]()
     async with open_run(tmp_path, run) as wizard:
@@ -112,6 +115,7 @@ async def test_skip_is_dropped_if_the_run_has_reached_another_node(tmp_path):
         assert wizard.engine.commands == []
 
 
+@pytest.mark.slow
 async def test_selected_node_is_shown_and_copied_in_full_and_the_cursor_follows_the_run(tmp_path):
     run = rename(add_nodes(STATES["gates"](), 30), GKE)
     async with open_run(tmp_path, run, GKE) as wizard:
@@ -128,6 +132,7 @@ async def test_selected_node_is_shown_and_copied_in_full_and_the_cursor_follows_
         assert table.scroll_offset.y <= 15 < table.scroll_offset.y + table.size.height - 1
 
 
+@pytest.mark.slow
 async def test_number_keys_zoom_panes_on_a_small_terminal(tmp_path):
     async with open_run(tmp_path, STATES["scheduled"]()) as wizard:
         screen, overview = wizard.app.screen, ["now", "steps", "budget", "output"]
@@ -146,6 +151,7 @@ async def test_number_keys_zoom_panes_on_a_small_terminal(tmp_path):
         await wizard.wait_until(lambda: list_panes() == ["now", "steps", "budget", "journal", "output"])
 
 
+@pytest.mark.slow
 async def test_zoom_ends_when_the_run_needs_the_user(tmp_path):
     async with open_run(tmp_path, STATES["gates"]()) as wizard:
         await wizard.press("4")
@@ -165,6 +171,7 @@ async def open_uncordon_dialog(wizard):
     return wizard.app.screen
 
 
+@pytest.mark.slow
 async def test_uncordon_after_abort_is_confirmed_and_continues_past_a_failure(tmp_path):
     async with open_run(tmp_path, make_run_with_two_cordons()) as wizard:
         wizard.service.cordon_errors["node-3"] = RunStartError("forbidden")
@@ -178,6 +185,7 @@ async def test_uncordon_after_abort_is_confirmed_and_continues_past_a_failure(tm
         assert list_notifications(wizard.pilot) == ["forbidden"]
 
 
+@pytest.mark.slow
 async def test_cordon_that_changed_hands_during_the_dialog_is_kept(tmp_path):
     async with open_run(tmp_path, make_run_with_two_cordons()) as wizard:
         await open_uncordon_dialog(wizard)
@@ -188,6 +196,7 @@ async def test_cordon_that_changed_hands_during_the_dialog_is_kept(tmp_path):
         assert wizard.service.cordon_calls == [("node-1", False)]
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("risk", ["held-lease", "unread-lease", "not-ready", "incomplete-work"])
 async def test_risky_uncordon_needs_the_typed_name(tmp_path, risk):
     run = work_states.STATES["running"]() if risk == "incomplete-work" else STATES["aborted"]()
@@ -221,6 +230,7 @@ class FakeEvents:
         return self.reply if self.reply is not None else await asyncio.Future()
 
 
+@pytest.mark.slow
 async def test_events_and_log_follow_the_moving_pod_to_its_replacement(tmp_path):
     events = FakeEvents(Success(({"reason": "Killing", "message": "[red]x\x1b[2J"},), 0.0))
     poll = "Processing srvr command from /127.0.0.1:44402"

@@ -37,6 +37,7 @@ async def test_marked_nodes_are_reviewed(tmp_path: Path) -> None:
         assert wizard.service.reviews == [(("node-1", "node-2"), Options())]
 
 
+@pytest.mark.slow
 async def test_keys_typed_fast_keep_their_order(tmp_path: Path) -> None:
     """A mark must not overtake a cursor movement, or the wrong node would be drained."""
     async with start_wizard(tmp_path) as wizard:
@@ -129,6 +130,7 @@ async def test_e_reports_when_no_node_has_member(tmp_path: Path) -> None:
         assert not wizard.app.screen.query_one(Grid).marks
 
 
+@pytest.mark.slow
 async def test_label_selector_marks_nodes_while_typing(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:
         for name, pool in (("node-1", "a"), ("node-2", "b"), ("node-3", "zk"), ("node-4", "zk")):
@@ -149,6 +151,7 @@ async def test_label_selector_marks_nodes_while_typing(tmp_path: Path) -> None:
         assert wizard.service.reviews[0][0] == ("node-1", "node-3", "node-4")
 
 
+@pytest.mark.slow
 async def test_cancelled_or_invalid_selector_marks_nothing(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:
         grid = wizard.app.screen.query_one(Grid)
@@ -189,6 +192,7 @@ async def test_cursor_starts_on_given_node_whose_full_name_is_shown_and_copied(t
         assert not wizard.app.screen.query_one(Grid).marks
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("ready", [False, None])
 async def test_safety_columns_outlast_long_names_and_pressure(tmp_path, ready):
     async with start_named_wizard(tmp_path, GKE, SIZES[0]) as wizard:

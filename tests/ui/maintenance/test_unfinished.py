@@ -70,6 +70,7 @@ async def test_unfinished_run_is_shown_when_screen_resumes_during_scan(tmp_path:
         await wait_until(pilot, lambda: isinstance(app.screen, UnfinishedScreen))
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("dies", [False, True])
 async def test_open_ui_follows_a_run_in_another_terminal(tmp_path, dies):
     async with start_app(tmp_path, size=SMALL) as wizard:
@@ -99,6 +100,7 @@ async def test_open_ui_follows_a_run_in_another_terminal(tmp_path, dies):
         assert "Maintenance of" not in read_screen(wizard.pilot)
 
 
+@pytest.mark.slow
 async def test_unreadable_lease_is_not_reported_as_finished(tmp_path: Path) -> None:
     async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
         wizard.service.read_failures = (
@@ -130,6 +132,7 @@ async def test_unfinished_run_found_later_only_shows_in_banner(tmp_path: Path) -
         await wizard.wait_for_screen(UnfinishedScreen)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [WIDE, SMALL])
 async def test_dismissed_run_stays_in_banner_and_can_be_reopened(tmp_path: Path, size: tuple[int, int]) -> None:
     async with start_app(tmp_path, run_states.make_unfinished_run(), size=size) as wizard:
@@ -141,6 +144,7 @@ async def test_dismissed_run_stays_in_banner_and_can_be_reopened(tmp_path: Path,
         await wizard.wait_for_screen(UnfinishedScreen)
 
 
+@pytest.mark.slow
 async def test_own_run_is_resumed_with_single_key_confirmation(tmp_path: Path) -> None:
     async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
         await wizard.press("r")
@@ -159,6 +163,7 @@ async def test_own_run_is_resumed_with_single_key_confirmation(tmp_path: Path) -
         await wizard.wait_until(lambda: "unfinished" not in read_screen(wizard.pilot))
 
 
+@pytest.mark.slow
 async def test_resuming_run_of_other_user_requires_typed_confirmation(tmp_path: Path) -> None:
     run = run_states.UNFINISHED["expired"]()
     async with start_app(tmp_path, run) as wizard:
@@ -172,6 +177,7 @@ async def test_resuming_run_of_other_user_requires_typed_confirmation(tmp_path: 
         assert wizard.service.takeovers == [("resume", run.run_id, run.confirmation)]
 
 
+@pytest.mark.slow
 async def test_abort_ends_run_and_names_nodes_left_cordoned(tmp_path: Path) -> None:
     async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
         await wizard.press("a")
@@ -183,6 +189,7 @@ async def test_abort_ends_run_and_names_nodes_left_cordoned(tmp_path: Path) -> N
         await wizard.wait_until(lambda: wizard.banner_label == "ABORTED")
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("state", ["held", "renewing"])
 async def test_held_run_cannot_be_resumed_or_aborted(tmp_path: Path, state: str) -> None:
     async with start_app(tmp_path, run_states.UNFINISHED[state]()) as wizard:
@@ -213,6 +220,7 @@ async def test_run_that_cannot_be_resumed_can_be_aborted(tmp_path: Path) -> None
         assert "written by a newer zktui" in wizard.read_page("progress")
 
 
+@pytest.mark.slow
 async def test_rejected_resume_shows_error_and_can_be_retried(tmp_path: Path) -> None:
     async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
         wizard.service.action_error = RunStartError("Somebody took it a moment ago.", "Look again: zktui where")
@@ -229,6 +237,7 @@ async def test_rejected_resume_shows_error_and_can_be_retried(tmp_path: Path) ->
         await wizard.wait_for_screen(RunScreen)
 
 
+@pytest.mark.slow
 async def test_abort_applies_to_run_under_cursor(tmp_path: Path) -> None:
     other = replace(
         run_states.make_unfinished_run(), run_id="20260921-120001-b2", namespace="prod", cordoned=("node-9",)

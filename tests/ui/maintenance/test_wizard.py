@@ -54,6 +54,7 @@ async def test_changes_on_covered_screen_do_not_redraw_wizard(tmp_path: Path, mo
         await wizard.wait_until(lambda: bool(updates))
 
 
+@pytest.mark.slow
 async def test_too_small_screen_still_shows_safety_and_run_state(tmp_path: Path) -> None:
     async with start_wizard(tmp_path, run_state="hold") as wizard:
         await wizard.pilot.resize_terminal(60, 18)
@@ -63,6 +64,7 @@ async def test_too_small_screen_still_shows_safety_and_run_state(tmp_path: Path)
         assert "● DRAINED  maintenance, node-3" in text
 
 
+@pytest.mark.slow
 async def test_too_small_screen_closes_if_terminal_grew_during_prompt(tmp_path: Path) -> None:
     """The terminal grows while the prompt is on top. Closing the prompt must not reveal an outdated size notice."""
     async with start_wizard(tmp_path, run_state="hold") as wizard:
@@ -100,6 +102,7 @@ async def test_every_state_is_painted(tmp_path: Path, size: tuple[int, int]) -> 
             assert all(part in text for part in (wizard.banner_label, "/3 up", "allowed", "┤", "node-3")), name
 
 
+@pytest.mark.slow
 async def test_run_change_is_painted(tmp_path: Path) -> None:
     async with start_wizard(tmp_path, run_state="gates") as wizard:
         screen = cast(RunScreen, wizard.app.screen)
@@ -114,6 +117,7 @@ async def test_run_change_is_painted(tmp_path: Path) -> None:
         assert wizard.read_page("journal").count("Cordoning node-3") == 1
 
 
+@pytest.mark.sweep(keep=6)
 @pytest.mark.parametrize(
     ("state", "keys", "command"),
     [
@@ -190,6 +194,7 @@ async def test_disabled_keys_and_cancelled_prompts_send_no_command(tmp_path: Pat
         assert wizard.engine.commands == []
 
 
+@pytest.mark.slow
 async def test_abort_prompt_names_every_node_left_cordoned(tmp_path: Path) -> None:
     async with start_wizard(tmp_path, run_state="blocked-ahead") as wizard:
         await wizard.press("a")
@@ -197,6 +202,7 @@ async def test_abort_prompt_names_every_node_left_cordoned(tmp_path: Path) -> No
         assert "node-3 and node-1" in read_screen(wizard.pilot)
 
 
+@pytest.mark.slow
 async def test_override_applies_to_gate_shown_when_prompt_opened(tmp_path: Path) -> None:
     async with start_wizard(tmp_path, run_state="blocked-quorum") as wizard:
         await wizard.press("o")
@@ -273,6 +279,7 @@ async def test_ended_run_does_not_block_new_node_selection(tmp_path: Path) -> No
         await wizard.wait_for_screen(SelectNodesScreen)
 
 
+@pytest.mark.slow
 async def test_logs_open_over_run_and_escape_returns(tmp_path: Path) -> None:
     async with start_wizard(tmp_path, run_state="gates") as wizard:
         await wizard.press("l")

@@ -114,6 +114,7 @@ async def test_routine_heartbeat_wait_invites_no_override_but_takes_it(tmp_path,
         assert wizard.engine.commands == [RunCommand(CommandKind.UNCORDON, confirmation="node-3", node="node-3")]
 
 
+@pytest.mark.slow
 async def test_heartbeat_after_a_reboot_invites_no_choice(tmp_path):
     waiting = replace(STATES["waiting"]().node.work, wait_kind=WaitKind.HEARTBEAT)
     async with open_run(tmp_path, "waiting") as wizard:
@@ -145,6 +146,7 @@ async def test_output_gets_the_space_and_the_allowed_disruptions_stay_visible(tm
             assert wizard.app.focused.region.area
 
 
+@pytest.mark.slow
 async def test_nodes_get_their_place_and_the_focus_back_after_the_command(tmp_path):
     async with open_run(tmp_path, "running") as wizard:
         assert wizard.app.focused.id == "output"
@@ -203,6 +205,7 @@ def test_only_the_end_of_the_output_is_shown(line, shown):
     assert join_rows(rows).splitlines() == [f" ({5000 - shown} earlier lines not shown)", *[f" {line}"] * shown]
 
 
+@pytest.mark.slow
 async def test_output_is_followed_also_while_its_pane_is_hidden(tmp_path):
     def write_lines(count):
         wizard.engine.exec_output = ExecOutput("node-3", 1, tuple(f"line {n}." for n in range(count)), count)
@@ -249,6 +252,7 @@ async def test_each_choice_is_confirmed(tmp_path, state, key, answer, choice, ex
         assert wizard.engine.commands == [command]
 
 
+@pytest.mark.slow
 async def test_keys_that_are_not_on_offer_do_nothing(tmp_path):
     async with open_run(tmp_path, "running") as wizard:
         for state, keys in (("running", "usrcL"), ("waiting", "ur"), ("failed-paused", "urcL"), ("held", "srcL")):
@@ -273,6 +277,7 @@ async def test_answer_is_dropped_if_the_work_moved_on(tmp_path, run, key):
         assert wizard.app.screen.view.notice
 
 
+@pytest.mark.slow
 async def test_bell_rings_once_while_the_run_screen_is_detached(tmp_path, monkeypatch):
     rings = []
     monkeypatch.setattr(ZktuiApp, "bell", lambda _: rings.append(True))
@@ -288,6 +293,7 @@ async def test_bell_rings_once_while_the_run_screen_is_detached(tmp_path, monkey
         assert rings == [True]
 
 
+@pytest.mark.slow
 async def test_abort_and_quit_say_what_becomes_of_the_command(tmp_path):
     async with open_run(tmp_path, "running") as wizard:
         await wizard.press("a")

@@ -79,6 +79,7 @@ async def test_obstacle_requires_typed_confirmation(session: Session) -> None:
         operation.gate.set()
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("keys", ["s", "\n"])
 async def test_keys_typed_ahead_do_not_confirm(session: Session, keys: str) -> None:
     operation = FakeOperation()
@@ -122,6 +123,7 @@ async def test_start_is_disabled_when_operation_cannot_start(session: Session) -
         assert "✗ no update is open" in read_screen(pilot)
 
 
+@pytest.mark.slow
 async def test_operation_continues_after_screen_closes_and_can_be_reopened(session: Session) -> None:
     operation, other = FakeOperation(), FakeOperation()
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
@@ -143,6 +145,7 @@ async def test_operation_continues_after_screen_closes_and_can_be_reopened(sessi
         assert operation.stopped
 
 
+@pytest.mark.slow
 async def test_quit_during_operation_asks_and_stops_it(session: Session) -> None:
     operation = FakeOperation()
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
@@ -259,6 +262,7 @@ async def test_read_only_mode_prevents_restart(world: FakeWorld, tmp_path: Path)
     assert (preview.can_start, list_codes(preview)) == (False, [ObstacleCode.READ_ONLY])
 
 
+@pytest.mark.slow
 async def test_palette_lists_updates_and_validates_resources_form(session: Session) -> None:
     simulation = simulator.RolloutSimulator()
     session = dataclasses.replace(session, objects=simulation.make_clients().objects)

@@ -33,6 +33,7 @@ from zktui.tui.widgets.table import Grid
 pytestmark = pytest.mark.usefixtures("utc_timezone")
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [WIDE, SMALL])
 async def test_list_shows_runs_and_report_follows_cursor(tmp_path: Path, size: tuple[int, int]) -> None:
     world = FakeWorld()
@@ -60,6 +61,7 @@ async def test_list_shows_runs_and_report_follows_cursor(tmp_path: Path, size: t
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
 
 
+@pytest.mark.slow
 async def test_enter_maximizes_report_and_escape_restores_list(tmp_path: Path) -> None:
     world = FakeWorld()
     world.set_ensemble()
@@ -79,6 +81,7 @@ async def test_enter_maximizes_report_and_escape_restores_list(tmp_path: Path) -
         await wait_until(pilot, lambda: len(grid.rows) == 1)
 
 
+@pytest.mark.slow
 async def test_runs_are_read_from_state_dir_and_reloaded_with_r(tmp_path: Path) -> None:
     world = FakeWorld()
     world.set_ensemble()
@@ -103,6 +106,7 @@ async def test_runs_are_read_from_state_dir_and_reloaded_with_r(tmp_path: Path) 
         assert "Done: every node of the plan" in pilot.app.screen.query_one(Page).text
 
 
+@pytest.mark.slow
 async def test_l_opens_logs_of_run_and_enter_returns_to_run(tmp_path: Path) -> None:
     world = FakeWorld()
     world.set_ensemble()

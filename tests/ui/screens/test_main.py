@@ -210,6 +210,7 @@ def make_budget_status_stale(world: FakeWorld) -> None:
     world.set_budget(disruptions_allowed=1, generation=2)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(
     ("break_budget", "expected"),
     [(remove_budgets, "No PDB"), (make_budget_status_stale, "stale")],
@@ -279,6 +280,7 @@ async def test_at_80x24_panes_are_tabs_and_banner_keeps_quorum_and_budget(world:
         assert "▸2 Logs" in top[2]
 
 
+@pytest.mark.slow
 async def test_growing_terminal_restores_all_panes(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=NARROW) as pilot:
         await pilot.press("3")
@@ -354,6 +356,7 @@ async def test_help_lists_hidden_keys_and_symbols(world: FakeWorld, session: Ses
         assert not isinstance(pilot.app.screen, HelpScreen)
 
 
+@pytest.mark.slow
 async def test_filter_narrows_nodes_and_escape_shows_all(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await pilot.press("n", "slash", *"zk-1", "enter")
@@ -365,6 +368,7 @@ async def test_filter_narrows_nodes_and_escape_shows_all(world: FakeWorld, sessi
         assert get_grid(pilot, "nodes").has_focus
 
 
+@pytest.mark.slow
 async def test_command_palette_offers_available_commands(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await wait_for_paint(pilot)
@@ -413,6 +417,7 @@ def test_unknown_theme_raises_usage_error_listing_themes(world: FakeWorld, sessi
 # -- ensemble selection
 
 
+@pytest.mark.slow
 async def test_selected_ensemble_is_kept_when_statefulset_is_recreated(world: FakeWorld, session: Session) -> None:
     first = world.store.get_view().statefulsets[0]
     other = replace(first, name="zoo", uid="sts-zoo", selector=None)

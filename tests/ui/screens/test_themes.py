@@ -88,6 +88,7 @@ async def test_key_can_be_alias_for_comma(session_factory):
         assert type(app.screen).__name__ == "HelpScreen"
 
 
+@pytest.mark.slow
 async def test_guarded_context_requires_its_name_for_changes_but_not_for_stop(session_factory):
     answers = []
     app = ZktuiApp(session_factory('[[context]]\nname = "prod-*"\nconfirm = true\nbanner = "red"'))
@@ -124,6 +125,7 @@ async def test_screen_explains_config_error_that_disables_changes(session_factor
         assert any("config.toml line 5" in notification.message for notification in app._notifications)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("served", [False, True])
 async def test_served_app_has_no_keys_for_files_programs_or_contexts(world, tmp_path, served):
     session = make_shared_session(world, FakeSharedClient(), tmp_path)

@@ -98,6 +98,7 @@ def test_everything_is_rewritten_after_forget() -> None:
     assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", RED))))
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("trigger", ["resume", "ctrl+l"])
 async def test_full_screen_is_redrawn_after_resume_or_ctrl_l(
     session: Session, monkeypatch: pytest.MonkeyPatch, trigger: str

@@ -117,6 +117,7 @@ async def test_toast_does_not_cover_the_lesson(session):
         await wait_until(pilot, lambda: toast.region.bottom > top)
 
 
+@pytest.mark.slow
 async def test_incident_lesson_resumes_from_saved_progress_and_follows_cluster(world, session):
     injector = FakeFaultInjector()
     async with run_lesson(session, 12, injector) as pilot:
@@ -137,6 +138,7 @@ async def test_incident_lesson_resumes_from_saved_progress_and_follows_cluster(w
         await wait_until(pilot, lambda: "Lesson 11 of" not in read_screen(pilot))
 
 
+@pytest.mark.slow
 async def test_reboot_lesson_presets_the_wizard_and_needs_a_reboot_for_each_member(world, tmp_path):
     service = FakeMaintenanceService()
     session = world.make_session(tmp_path, maintenance=service)

@@ -166,6 +166,7 @@ async def test_paint_error_is_shown_in_its_pane_until_recovery(
         assert SECRET not in text
 
 
+@pytest.mark.slow
 async def test_read_error_is_shown_in_place_of_value_and_r_retries(
     world: FakeWorld, session: Session, crash_reporter: CrashReporter
 ) -> None:
@@ -187,6 +188,7 @@ async def test_read_error_is_shown_in_place_of_value_and_r_retries(
     assert 1 <= len(read_crash_reports(session)) <= 2, "the data and stat reads may each write a report"
 
 
+@pytest.mark.slow
 async def test_crashed_checks_can_be_run_again(
     world: FakeWorld,
     session: Session,
@@ -208,6 +210,7 @@ async def test_crashed_checks_can_be_run_again(
     assert world.inspector.requests
 
 
+@pytest.mark.slow
 async def test_crashed_log_stream_does_not_affect_other_members(
     world: FakeWorld, session: Session, crash_reporter: CrashReporter, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -229,6 +232,7 @@ async def test_crashed_log_stream_does_not_affect_other_members(
     assert len(read_crash_reports(session)) == 1
 
 
+@pytest.mark.slow
 async def test_error_appending_log_lines_is_shown_in_log_pane(
     world: FakeWorld,
     session: Session,
@@ -248,6 +252,7 @@ async def test_error_appending_log_lines_is_shown_in_log_pane(
         await wait_until(pilot, lambda: not list_notices(pilot, LogPane) and "taken in" in read_screen(pilot))
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("name", ["action_move", "check_action"])
 async def test_key_handler_error_is_shown_and_next_key_works(
     world: FakeWorld,

@@ -38,6 +38,7 @@ async def test_key_right_after_a_prompt_acts_on_the_znode_that_it_selects(world,
         assert await wait_for_toasts(pilot) == [f"Copied '{path}'"]
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("keys", ["/node-3\ny", "/node-2\x1b/node-3\ny"])
 async def test_key_right_after_a_filter_acts_on_the_matching_row(world, session, keys):
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
@@ -63,6 +64,7 @@ async def test_absolute_path_typed_after_g_replaces_prefilled_path(world: FakeWo
         await wait_until(lambda: driver.tree.cursor == "/zookeeper", "the cursor to reach /zookeeper")
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("key", ["slash", "g"])
 async def test_znode_pane_keys_work_after_prompt_loses_focus(world: FakeWorld, session: Session, key: str) -> None:
     async with open_znode_pane(world, session, *KAFKA_PATHS) as (driver, pilot):

@@ -47,6 +47,7 @@ async def test_subtree_sizes_are_listed(world: FakeWorld, memory: FakeSharedClie
         await pilot.press("escape")
 
 
+@pytest.mark.slow
 async def test_edit_shows_diff_and_undo_restores_value(
     world: FakeWorld, memory: FakeSharedClient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -67,6 +68,7 @@ async def test_edit_shows_diff_and_undo_restores_value(
         await wait_until(lambda: memory.nodes["/app/one"].data == b"red", "the old value")
 
 
+@pytest.mark.slow
 async def test_concurrent_change_is_merged_and_never_overwritten(
     world: FakeWorld, memory: FakeSharedClient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -113,6 +115,7 @@ async def test_cancelling_diff_writes_nothing(
         assert not memory.commits
 
 
+@pytest.mark.slow
 async def test_delete_counts_znodes_and_requires_full_path(
     world: FakeWorld, memory: FakeSharedClient, tmp_path: Path
 ) -> None:

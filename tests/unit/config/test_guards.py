@@ -193,6 +193,7 @@ def test_valid_section_is_named_as_reason(path: Path, content: str, line: int) -
     assert config.read_only_reason("staging") == ""
 
 
+@pytest.mark.slow
 def test_one_damaged_character_in_header_or_key_never_removes_guard(path: Path) -> None:
     # The name is left intact, because a different name gives a valid section.
     name_range = range(GUARD_SECTION.index("prod-*"), GUARD_SECTION.index("*") + 1)

@@ -122,6 +122,7 @@ def test_program_runs_in_its_own_terminal() -> None:
         program.wait("a word", lambda screen: "never" in screen, 0.1)
 
 
+@pytest.mark.slow
 def test_cpu_time_and_memory_are_measured() -> None:
     start, cpu_before = time.monotonic(), resource_usage.read_tree_cpu_time(resource_usage.os.getpid())
     usage = resource_usage.measure_command([sys.executable, "-c", "sum(range(20_000_000))"], {})

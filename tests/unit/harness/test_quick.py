@@ -29,6 +29,7 @@ def test_module_affects_own_tests_directly_and_scenarios_indirectly(importers: d
     assert "tests.unit.demo.storage.test_store" not in distances, "the demo does not import the rest of zktui"
 
 
+@pytest.mark.slow
 def test_conftest_affects_only_its_directory(importers: dict[str, set[str]]) -> None:
     distances = find_affected(importers, "tests/ui/conftest.py")
     assert "tests.ui.widgets.test_table" in distances

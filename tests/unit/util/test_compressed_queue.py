@@ -47,6 +47,7 @@ def test_block_too_large_to_compress_is_kept():
     assert list(queue.slice(0, len(queue))) == strings
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("bulk", [0, 15_000], ids=["small batches", "bulk load, then small batches"])
 def test_log_uses_less_than_quarter_of_its_text_size(bulk):
     rng = random.Random(1)

@@ -71,6 +71,7 @@ def test_reply_size_is_bounded_when_large_values_follow_small_ones() -> None:
     assert max(reply.values for reply in client.replies) > 500, "small values are still read in large batches"
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(("children", "name_length"), [(30, 900), (3, 20_000)])
 def test_reply_size_is_bounded_with_many_long_names(children: int, name_length: int) -> None:
     client = FakeZnodeClient()

@@ -29,7 +29,7 @@ def follow(monkeypatch, capsys):
     return follow
 
 
-@pytest.mark.sweep(keep=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 async def test_healthy_reboot_prints_each_action_and_result_once(tmp_path, follow, seed):
     harness = make_work_harness(tmp_path, seed=seed)
@@ -91,6 +91,7 @@ async def test_blocked_eviction_is_printed_once_with_its_remedy(tmp_path, follow
     assert any("→" in line and "node-2" in line for line in lines)
 
 
+@pytest.mark.slow
 async def test_lasting_loss_of_quorum_and_its_end_are_printed(tmp_path, follow):
     harness = make_work_harness(tmp_path, seconds=200, reboots=False)
     engine = await start_run(harness, ("node-4",), replace(REBOOT, until=None))
@@ -104,6 +105,7 @@ async def test_lasting_loss_of_quorum_and_its_end_are_printed(tmp_path, follow):
     assert states in (["No", "2/3"], ["No", "3/3"])
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("reboots", [True, False])
 async def test_cut_ssh_connection_prompts_only_if_the_node_stays_up(tmp_path, follow, reboots):
     harness = make_work_harness(tmp_path, code=255, reboots=reboots)

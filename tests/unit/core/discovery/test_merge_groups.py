@@ -154,6 +154,7 @@ def test_only_newest_config_version_is_used() -> None:
     assert [server.host for server in merged.config.servers] == ["zoo1", "zoo2"]
 
 
+@pytest.mark.slow
 def test_merge_is_order_independent_and_never_splits_ensemble() -> None:
     """Merge the shuffled groups of random ensembles, in which some servers list themselves as 0.0.0.0."""
     rng = random.Random(7)

@@ -41,6 +41,7 @@ async def test_all_readers_of_zoo_cfg_share_one_exec(container):
     assert container.execs == 1
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize("separator", [" = ", ": ", " ", "=/overridden\ndynamicConfigFile=\\\n  "])
 async def test_dynamic_file_replaces_the_server_lines(container, separator):
     dynamic = container.write("dynamic", "server.2=zk-1:2888:3888\n")

@@ -113,6 +113,7 @@ def test_only_relevant_events_of_members_and_nodes_are_converted() -> None:
     ]
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("seed", range(5))
 def test_scan_time_and_event_size_are_bounded(seed: int) -> None:
     rng = random.Random(seed)

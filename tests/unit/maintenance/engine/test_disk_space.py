@@ -48,6 +48,7 @@ async def test_node_without_a_member_needs_no_inspection(harness):
     assert harness.members.inspections == []
 
 
+@pytest.mark.slow
 async def test_acknowledged_shortage_closes_no_gate(harness):
     harness.members.storage["zk-2"] = SHORT
     await start_run(harness, ALL_NODES, replace(FAST_OPTIONS, acknowledged=frozenset({"disk-space"})))

@@ -78,6 +78,7 @@ def test_acknowledged_extra_election_is_noted_without_pause() -> None:
     assert scenario.find_events("note", "elections-accepted", node="node-1", names="zk-0")
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("name", ["zk-0", "zk-1"])
 def test_no_pause_when_election_count_matches_plan(name: str) -> None:
     """One election was planned, and the run needs one regardless of the leader."""

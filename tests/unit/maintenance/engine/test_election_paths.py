@@ -54,6 +54,7 @@ async def test_path_that_is_lost_during_the_run_holds_the_next_eviction_and_is_r
     assert any(gap >= 30 for _, gap in repeats)
 
 
+@pytest.mark.slow
 async def test_path_that_times_out_does_not_restart_the_stabilization_period(harness):
     upward = combinations(("zk-0", "zk-1", "zk-2"), 2)  # An election does not need these paths, so they only warn.
     harness.world.lost_paths |= {(*pair, PathKind.ELECTION): 0.0 for pair in upward}
@@ -70,6 +71,7 @@ async def test_names_that_an_evicted_pod_served_hold_the_member(harness):
     assert any(call.startswith("evict") for call in harness.cluster.calls) and list_member_evictions(harness) == []
 
 
+@pytest.mark.slow
 async def test_object_that_is_deleted_during_the_run_holds_the_next_eviction(harness):
     harness.cluster.on_evict = lambda pod: harness.cluster.deleted_objects.update(["jaas"] * ("zk" in pod.name))
     pod = await wait_for_shortage(harness, await start_run(harness, ALL_NODES))
@@ -79,6 +81,7 @@ async def test_object_that_is_deleted_during_the_run_holds_the_next_eviction(har
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
+@pytest.mark.slow
 async def test_secret_is_not_requested_without_permission(harness):
     harness.cluster.denied = frozenset({"get secrets"})
     harness.cluster.deleted_objects.add("jaas")

@@ -223,6 +223,7 @@ def test_wait_for_quorum_suggests_an_uncordon_only_if_that_is_the_way_out(case, 
     assert ("kubectl" in ctx.run.message, summarize(ctx)) == (suggests, "drained")
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("loses_reply", [False, True], ids=["uncordon is answered", "reply to the uncordon is lost"])
 async def test_run_that_lost_quorum_gives_the_node_back_and_a_resume_starts_it_over(tmp_path, loses_reply):
     harness = make_harness(tmp_path, spare_nodes=0, ordered=False)

@@ -69,6 +69,7 @@ async def test_run_outlasts_the_403_of_a_starting_api_server_and_changes_nothing
     assert len(failures) > 10 and len({change_count for _, change_count in failures}) == 1
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("can_read", [True, False])
 async def test_403_for_40_seconds_fails_the_run(tmp_path, can_read):
     harness, failures = await fail_renewals(tmp_path, (FORBIDDEN, 1000))

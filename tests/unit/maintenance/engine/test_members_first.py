@@ -212,7 +212,7 @@ async def test_storage_pod_leaves_after_the_member(tmp_path, world):
     assert [pod.name.partition(".")[0] for pod in harness.world.evicted] == ["web-1", "zk-0", "storage"]
 
 
-@pytest.mark.sweep(keep=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("is_resumed", [False, True])
 @pytest.mark.parametrize("world", WORLDS.values(), ids=WORLDS)
 async def test_pdb_that_never_opens_costs_the_member_two_minutes(tmp_path, world, is_resumed):
@@ -258,6 +258,7 @@ async def test_pod_that_a_resume_found_stays_no_proof_in_the_next_resume(tmp_pat
     assert "evict zk-0" not in harness.cluster.calls and "may protect storage" in run.reason
 
 
+@pytest.mark.slow
 async def test_advice_to_uncordon_and_resume_finishes_the_drain(tmp_path):
     harness = make_harness(tmp_path, spare_nodes=0)
     add_guarded_pod(harness.world, NODE, GuardKind.STORAGE)

@@ -107,6 +107,7 @@ async def test_aborted_run_records_only_the_evictions_that_it_sent(tmp_path):
     assert set(read_record(harness)["sent"]) == {pod.uid for pod in harness.world.evicted}
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("same_machine", [True, False])
 async def test_resume_amid_a_batch_evicts_nothing_twice(tmp_path, same_machine):
     harness = make_busy_harness(tmp_path, pods=40)

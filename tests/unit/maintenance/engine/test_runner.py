@@ -177,6 +177,7 @@ async def test_blocked_quorum_gate_offers_uncordon_that_opens_it(tmp_path: Path)
     assert find_events(engine.journal.events, "uncordon", node="node-2", unschedulable=False)
 
 
+@pytest.mark.slow
 async def test_lease_of_another_run_blocks_and_names_holder(tmp_path: Path) -> None:
     harness = make_harness(tmp_path)
     now = harness.clock.timestamp()
@@ -244,6 +245,7 @@ async def test_leader_is_polled_before_followers(tmp_path: Path) -> None:
     assert first[1] == leader and all(at > first[0] for at, _ in others)
 
 
+@pytest.mark.slow
 async def test_members_rejoin_when_only_followers_report_leader(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -365,6 +367,7 @@ async def test_cancelled_run_task_awaits_change_in_flight(tmp_path: Path) -> Non
     assert (last.kind, last.data["cordoned"]) == ("note", ["node-1"]) and "node-1" in last.text
 
 
+@pytest.mark.slow
 async def test_frozen_leader_blocks_cordons_and_evictions(tmp_path: Path) -> None:
     """Followers report `follower` for seconds after the leader freezes, which is not a quorum."""
     harness = make_harness(tmp_path)

@@ -201,6 +201,7 @@ def test_terminating_pod_is_not_evicted() -> None:
     )
 
 
+@pytest.mark.slow
 def test_overdue_pod_is_reported_and_never_force_deleted() -> None:
     overdue: list[str] = []
 
@@ -222,6 +223,7 @@ def test_overdue_pod_is_reported_and_never_force_deleted() -> None:
     assert scenario.state.run.status is RunStatus.DONE
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(("name", "waited"), [("web-1", False), ("zk-0", True)])
 def test_skip_wait_for_delete_timeout_does_not_apply_to_members(name: str, waited: bool) -> None:
     """kubectl drain also stops waiting for such a pod, but a member might still be writing."""
@@ -276,6 +278,7 @@ def test_nodes_are_reordered_when_leader_changes() -> None:
     assert order == ["node-4", "node-3", "node-2"], "node-2 hosts the new leader and must be last"
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("leader_case", ["changed", "unresponsive"])
 def test_node_found_to_host_leader_while_gated_is_moved_last(leader_case: str) -> None:
     """Otherwise the leader is evicted first and its successor must be evicted too, which costs an extra election."""
@@ -361,6 +364,7 @@ def test_external_uncordon_during_drain_pauses_run() -> None:
     assert all(not k.name.startswith("zk-") for k in scenario.world.evicted)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("kind", [CommandKind.PAUSE, CommandKind.ABORT])
 def test_pause_and_abort_are_acknowledged_immediately_at_any_time(kind: CommandKind) -> None:
     acknowledged: list[bool] = []

@@ -85,7 +85,7 @@ async def test_pod_annotated_as_not_zookeeper_only_warns(tmp_path: Path) -> None
     assert len(warnings) == 2 and all("zktui/zookeeper=false" in text for text in warnings)
 
 
-@pytest.mark.sweep(keep=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("add_pods", [add_podset, add_deployments])
 @pytest.mark.parametrize("reachable", [True, False])
 async def test_unknown_servers_are_evicted_one_at_a_time_across_nodes(

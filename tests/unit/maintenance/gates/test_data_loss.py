@@ -167,6 +167,7 @@ def make_single_server_harness(state_dir, zxid, znodes):
     return harness
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(
     ("zxid", "znodes", "acknowledged", "exit_code", "expected"),
     [

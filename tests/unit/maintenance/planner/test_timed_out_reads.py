@@ -37,6 +37,7 @@ async def list_new_statements(tmp_path, break_reads, **world):
     return statements
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize(
     "read",
     [
@@ -66,6 +67,7 @@ async def test_read_that_times_out_is_unknown(tmp_path, read):
     assert statements and all(map(SAYS_UNKNOWN.search, statements)), statements
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize("slow", ["0", "1", "2", "01", "02", "12", "012"])
 async def test_members_that_time_out_are_unknown(tmp_path, slow):
     def break_reads(harness):

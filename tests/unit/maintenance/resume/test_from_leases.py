@@ -101,6 +101,7 @@ async def test_run_killed_on_this_machine_is_free_immediately(tmp_path: Path) ->
     assert first.name in read_journal(second)[0].text and "ann@laptop/1" in read_journal(second)[0].text
 
 
+@pytest.mark.slow
 async def test_late_lease_write_of_killed_process_does_not_stop_the_resume(tmp_path: Path) -> None:
     harness = make_resume_harness(tmp_path)
     await start_and_kill_run(harness)
@@ -149,6 +150,7 @@ async def test_lease_expiry_ignores_clock_skew(tmp_path: Path, offset: float) ->
     assert (await observe_run(harness, service, 11.0)).free
 
 
+@pytest.mark.slow
 async def test_live_run_never_becomes_free(tmp_path: Path) -> None:
     harness = make_resume_harness(tmp_path)
     engine = await start_run(harness, MANUAL_HOLD_OPTIONS)
@@ -332,6 +334,7 @@ async def test_abandon_reports_member_still_in_stabilization_period(tmp_path: Pa
     assert f"{member.key.name} (stabilizing: 0s of 2s)" in run.message, run.message
 
 
+@pytest.mark.slow
 async def test_failed_run_resumes_once_cause_is_fixed(tmp_path: Path) -> None:
     harness = make_resume_harness(tmp_path)
 
@@ -363,6 +366,7 @@ async def test_missing_permission_is_reported_before_lease_is_acquired(tmp_path:
     assert harness.world.leases[NAMESPACE] == before
 
 
+@pytest.mark.slow
 async def test_resume_is_rejected_when_ensemble_was_deleted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     harness = make_resume_harness(tmp_path)
     await start_and_kill_run(harness)
@@ -411,6 +415,7 @@ async def test_unfinished_run_blocks_new_run(tmp_path: Path) -> None:
     assert unfinished.run_id == engine.run.id, "the unfinished run's record must be preserved"
 
 
+@pytest.mark.slow
 async def test_lease_without_state_is_acquired_after_expiry(tmp_path: Path) -> None:
     """Such a Lease belongs to an older zktui or to another program, so there is nothing to resume."""
     harness = make_resume_harness(tmp_path)
@@ -421,6 +426,7 @@ async def test_lease_without_state_is_acquired_after_expiry(tmp_path: Path) -> N
     await assert_run_completes(harness, harness.service)
 
 
+@pytest.mark.slow
 async def test_detached_run_is_unfinished_and_free(tmp_path: Path) -> None:
     harness = make_resume_harness(tmp_path)
     engine = await start_run(harness, MANUAL_HOLD_OPTIONS)
@@ -514,6 +520,7 @@ async def test_list_unfinished_tolerates_failed_reads(tmp_path: Path, monkeypatc
     assert (await get_unfinished_run(harness, service)).cordoned == ("node-2",), "the Lease suffices"
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("applied", [True, False])
 async def test_lost_lease_replies_lose_no_state(tmp_path: Path, applied: bool) -> None:
     """After a state write without a reply, the Lease is read back before anything else is sent."""
@@ -550,6 +557,7 @@ async def test_lost_lease_replies_lose_no_state(tmp_path: Path, applied: bool) -
     assert harness.world.leases[NAMESPACE].annotations[RUN_ANNOTATION] == engine.run.id
 
 
+@pytest.mark.slow
 async def test_run_killed_among_other_pods_is_resumed_from_the_journal(tmp_path: Path) -> None:
     """The journal's last state is older than the evictions of these pods."""
     harness = make_resume_harness(tmp_path)

@@ -88,6 +88,7 @@ def test_run_killed_while_sending_any_change_resumes(delivery: str, local: bool)
         run_schedule(make_kill_schedule(kill_at, delivery=delivery, same_machine=local)).assert_completed()
 
 
+@pytest.mark.slow
 def test_no_pod_is_evicted_while_eviction_is_in_doubt() -> None:
     kill_at = next(at for at, _, steps in run_baseline().steps if PodStep.EVICT in steps)
     sim = run_schedule(make_kill_schedule(kill_at, delivery="lost", same_machine=False))
@@ -115,6 +116,7 @@ def test_local_resume_does_not_wait_for_unjournaled_eviction() -> None:
     assert sim.now < run_baseline().now + IN_DOUBT_TIMEOUT
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("local", [True, False], ids=["local", "remote"])
 def test_run_killed_during_hold_keeps_holding_node(local: bool) -> None:
     kill_at = next(at for at, step, _ in run_baseline().steps if step is NodeStep.HOLD)

@@ -75,6 +75,7 @@ def test_schedules_detect_ignored_weights(monkeypatch: pytest.MonkeyPatch) -> No
         make_weighted_schedule("node-3").run()
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("hides_voters", [True, False])
 def test_leader_with_unknown_voter_list_is_drained_first(hides_voters: bool) -> None:
     """The leader's voter list is unknown, but the next leader reports its own."""

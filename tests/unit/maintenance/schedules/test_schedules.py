@@ -68,6 +68,7 @@ def run_schedule(mix: str, seed: int, coverage: Coverage) -> Schedule:
     return schedule
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
 @pytest.mark.parametrize("mix", NEW_SEED_COUNTS)
 def test_invariants_hold_for_one_seed(mix: str) -> None:

@@ -196,6 +196,7 @@ async def test_failed_kill_raises_and_releases_lease(tmp_path: Path, reply: Any)
     assert harness.world.leases["default"].holder == ""
 
 
+@pytest.mark.slow
 async def test_drill_fails_when_member_does_not_restart(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     harness.executor.downtime = math.inf

@@ -89,6 +89,7 @@ def test_only_writer_calls_write_methods():
     assert callers == {"znodes/edit/writer.py"}
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("seed", range(5))
 def test_export_and_import_round_trip_in_any_line_order(seed, tmp_path):
     rng = random.Random(seed)
@@ -325,6 +326,7 @@ def test_undo_needs_unprotect_to_delete_protected_znode_but_not_to_move_it_back(
         undo_last(client, tmp_path)
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("server_recovers", [True, False])
 def test_lost_reply_is_looked_up_and_never_resent(tmp_path, server_recovers):
     client = make_large_tree()

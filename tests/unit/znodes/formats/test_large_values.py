@@ -19,6 +19,7 @@ def repeat(unit: str) -> str:
     return unit * (VALUE_SIZE // len(unit))
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize(
     ("prefix", "unit", "suffix", "kind"),
     [

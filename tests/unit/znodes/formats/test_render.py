@@ -172,6 +172,7 @@ def make_random_data(rng: random.Random) -> bytes | None:
     return rng.randbytes(rng.randrange(80)) if kind < 4 else encoded[: rng.randrange(len(encoded) + 1)]
 
 
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize("seed", range(20))
 def test_any_data_renders_in_every_format_without_control_characters(seed: int) -> None:
     rng = random.Random(seed)

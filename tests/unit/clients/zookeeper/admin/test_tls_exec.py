@@ -86,6 +86,7 @@ def write_key_store(folder: Path, authority: CertificateAuthority, kind: str) ->
     return pkcs12
 
 
+@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("variant", ["PEM", "password", "passwordPath"])
 async def test_server_is_polled_with_its_own_certificate(
     server: FakeTlsServer, authority: CertificateAuthority, tmp_path: Path, variant: str
