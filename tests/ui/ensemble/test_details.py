@@ -214,7 +214,6 @@ def test_secret_env_values_are_redacted_at_any_depth() -> None:
     assert document["spec"]["x"][0]["y"]["value"] == "abc"  # pyright: ignore[reportArgumentType, reportIndexIssue]
 
 
-@pytest.mark.slow
 async def test_pdb_details_show_spec_status_and_pods(world, session):
     status = {"disruptionsAllowed": 0, "currentHealthy": 2, "desiredHealthy": 2, "expectedPods": 3}
     status["disruptedPods"] = {"zk-2": format_time_ago(20)}

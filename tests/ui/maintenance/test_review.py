@@ -174,7 +174,6 @@ async def test_read_only_mode_reviews_but_does_not_start(tmp_path: Path) -> None
         assert wizard.service.engine is None
 
 
-@pytest.mark.slow
 async def test_confirmed_review_starts_run(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:
         await wizard.press("enter")

@@ -144,7 +144,6 @@ async def test_dismissed_run_stays_in_banner_and_can_be_reopened(tmp_path: Path,
         await wizard.wait_for_screen(UnfinishedScreen)
 
 
-@pytest.mark.slow
 async def test_own_run_is_resumed_with_single_key_confirmation(tmp_path: Path) -> None:
     async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
         await wizard.press("r")

@@ -47,7 +47,6 @@ async def test_subtree_sizes_are_listed(world: FakeWorld, memory: FakeSharedClie
         await pilot.press("escape")
 
 
-@pytest.mark.slow
 async def test_edit_shows_diff_and_undo_restores_value(
     world: FakeWorld, memory: FakeSharedClient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

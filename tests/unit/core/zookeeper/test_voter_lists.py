@@ -179,7 +179,6 @@ def generate_cases() -> Iterator[tuple[dict[int, frozenset[int]], int]]:
                             yield voter_lists, leader
 
 
-@pytest.mark.slow
 def test_allowed_removal_never_loses_quorum_with_mixed_voter_lists() -> None:
     checked = allowed = 0
     for voter_lists, leader in generate_cases():

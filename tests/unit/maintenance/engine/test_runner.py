@@ -367,7 +367,6 @@ async def test_cancelled_run_task_awaits_change_in_flight(tmp_path: Path) -> Non
     assert (last.kind, last.data["cordoned"]) == ("note", ["node-1"]) and "node-1" in last.text
 
 
-@pytest.mark.slow
 async def test_frozen_leader_blocks_cordons_and_evictions(tmp_path: Path) -> None:
     """Followers report `follower` for seconds after the leader freezes, which is not a quorum."""
     harness = make_harness(tmp_path)
