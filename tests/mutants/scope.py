@@ -17,6 +17,7 @@ GROUPS: dict[str, dict[str, str]] = {
     "gates": {
         "maintenance/gates/data_loss.py": WHOLE_MODULE,
         "maintenance/gates/disk_space.py": WHOLE_MODULE,
+        "maintenance/gates/down_ensembles.py": WHOLE_MODULE,
         "maintenance/gates/evaluate.py": WHOLE_MODULE,
         "maintenance/gates/foreign_disruptions.py": WHOLE_MODULE,
         "maintenance/gates/no_rollout.py": WHOLE_MODULE,
@@ -42,7 +43,7 @@ GROUPS: dict[str, dict[str, str]] = {
         "maintenance/gates/workload_check.py": WHOLE_MODULE,
     },
     "steps": {
-        "maintenance/engine/cordon_ahead.py": WHOLE_MODULE,
+        "maintenance/engine/cordon_owner.py": WHOLE_MODULE,
         "maintenance/engine/evict.py": WHOLE_MODULE,
         "maintenance/engine/exec_steps.py": WHOLE_MODULE,
         "maintenance/engine/finish.py": r"(fail_on_timeout|has_timed_out)$",
@@ -56,7 +57,9 @@ GROUPS: dict[str, dict[str, str]] = {
         "maintenance/engine/pause.py": WHOLE_MODULE,
         "maintenance/engine/pod_list.py": WHOLE_MODULE,
         "maintenance/engine/sent_evictions.py": WHOLE_MODULE,
+        "maintenance/engine/stalls.py": WHOLE_MODULE,
         "maintenance/engine/state_machine.py": r"_(build_scope|on_snapshot|advance|(can_)?continue|holds_|uncordon_)",
+        "maintenance/engine/unplanned_pending.py": WHOLE_MODULE,
         "maintenance/engine/until.py": WHOLE_MODULE,
         "maintenance/gates/exec_checks.py": WHOLE_MODULE,
         "maintenance/gates/refused_pods.py": WHOLE_MODULE,

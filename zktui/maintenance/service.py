@@ -85,6 +85,9 @@ from zktui.maintenance.state.out_of_service import check_out_of_service
 from zktui.maintenance.state.run_state import MachineState
 from zktui.util.structs import replace
 
+MAX_INLINE_PLAN_PODS = 300
+"""The most pods for which a plan is built on the event loop."""
+
 
 class MaintenanceService:
     """Reviews plans and starts runs, one at a time."""
@@ -174,8 +177,9 @@ class MaintenanceService:
             snapshot = known.add_to(snapshot)
 
         plan_nodes = partial(build_plan, snapshot, names, options, snapshot.timestamp, ensembles)
-        # A plan for hundreds of nodes takes seconds, during which the UI must respond.
-        plan = await asyncio.to_thread(plan_nodes) if len(names) > NODE_BATCH_SIZE else plan_nodes()
+        # A plan for hundreds of nodes or pods can take seconds, during which the UI must respond.
+        is_large = len(names) > NODE_BATCH_SIZE or len(snapshot.list_bound_pods()) > MAX_INLINE_PLAN_PODS
+        plan = await asyncio.to_thread(plan_nodes) if is_large else plan_nodes()
         plan = add_work_findings(plan, snapshot, ensembles, can_exec=self.can_exec)
 
         findings = (

@@ -105,7 +105,7 @@ def make_plan(options: Options | None = None, findings: tuple[Finding, ...] = ()
         (ENSEMBLE_KEY,),
         (
             NodePlan("node-4", "uid-node-4", False, (), ()),
-            NodePlan("node-3", "uid-node-3", False, (make_member(2),), others, cordon_ahead=("node-1",)),
+            NodePlan("node-3", "uid-node-3", False, (make_member(2),), others),
             NodePlan("node-1", "uid-node-1", False, (make_member(0, candidate_nodes=("node-3",)),), ()),
             NodePlan("node-2", "uid-node-2", False, (make_member(1, ServerMode.LEADER, ("node-1",)),), ()),
         ),
@@ -126,19 +126,19 @@ def make_plan(options: Options | None = None, findings: tuple[Finding, ...] = ()
 
 
 def make_steps() -> tuple[PlanStep, ...]:
-    """Return the simulated steps of `make_plan`. node-1 is cordoned ahead, so that zk-2 is not scheduled there."""
+    """Return the simulated steps of `make_plan`."""
     steps = [
         PlanStep("node-4", PlanStepKind.CORDON),
         PlanStep("node-4", PlanStepKind.HOLD),
         PlanStep("node-4", PlanStepKind.UNCORDON),
-        PlanStep("node-1", PlanStepKind.CORDON_AHEAD),
         PlanStep("node-3", PlanStepKind.CORDON),
         PlanStep("node-3", PlanStepKind.EVICT, "web-0", "shop"),
         PlanStep("node-3", PlanStepKind.EVICT, "web-1", "shop", allowed_before=0, allowed_after=0, waits_for_pdb=True),
     ]
     for node, ordinal, target_node in (("node-3", 2, "node-4"), ("node-1", 0, "node-3"), ("node-2", 1, "node-1")):
         eviction = PlanStep(node, PlanStepKind.EVICT, f"zk-{ordinal}", "default", True, ENSEMBLE_KEY, 1, 0, 2, 2)
-        steps += [PlanStep(node, PlanStepKind.CORDON)] * (node == "node-2")
+        if node != "node-3":
+            steps.append(PlanStep(node, PlanStepKind.CORDON))
         steps += [
             eviction,
             replace(eviction, node=target_node, kind=PlanStepKind.REJOIN, allowed_before=0, allowed_after=1, serving=3),

@@ -95,26 +95,14 @@ async def test_failed_remediation_is_reported_and_plan_is_reviewed_again(tmp_pat
         await wizard.wait_until(lambda: "Not done: a budget covers it by now." in wizard.read_page("plan"))
 
 
-async def test_c_toggles_cordon_ahead(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
-        await wizard.press("e", "enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.press("c")
-        await wizard.wait_until(lambda: len(wizard.service.reviews) == 2)
-        await wizard.press("c")
-        await wizard.wait_until(lambda: len(wizard.service.reviews) == 3)
-        assert [options.cordon_ahead for _, options in wizard.service.reviews] == [True, False, True]
-
-
-async def test_c_is_disabled_for_single_node(tmp_path: Path) -> None:
+async def test_c_says_that_it_is_no_longer_needed(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:
         await wizard.press("enter")
         await wizard.wait_for_screen(ReviewScreen)
         await wizard.press("c")
         await wizard.wait_until(lambda: wizard.banner_label == "READY")
         assert len(wizard.service.reviews) == 1
-        assert "Cordon ahead" not in wizard.enabled_hints
+        await wizard.wait_until(lambda: any("no longer needed" in toast.message for toast in wizard.app._notifications))
 
 
 @pytest.mark.slow

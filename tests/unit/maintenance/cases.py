@@ -109,8 +109,6 @@ class Case:
     scope: SnapshotScope | None = FULL_SCOPE
     node_runs: tuple = (NodeRun("node-1", "uid-node-1", since=NOW),)
     planned: PlannedMember | None = None
-    cordon_ahead: tuple = ()
-    """The nodes that the plan cordons before node-1."""
     run_fields: Mapping = dataclasses.field(default_factory=dict)
     state_fields: Mapping = dataclasses.field(default_factory=dict)
     edits: tuple = ()
@@ -270,10 +268,7 @@ class Case:
     @property
     def context(self):
         members = (self.planned,) if self.planned else ()
-        node_plans = tuple(
-            NodePlan(n.name, n.uid, False, members, (), (), self.cordon_ahead if n.name == "node-1" else ())
-            for n in self.node_runs
-        )
+        node_plans = tuple(NodePlan(n.name, n.uid, False, members, ()) for n in self.node_runs)
         plan = Plan((self.ensemble.key,), node_plans, self.options, (), TIMESTAMP, evictions=1, elections=9)
         run = replace(Run(RUN_ID, plan, RunStatus.RUNNING, self.node_runs, started_at=NOW - 100), **self.run_fields)
         state = replace(INITIAL_STATE, run=run, ensembles=(self.ensemble,), snapshot=self.snapshot, scope=self.scope)

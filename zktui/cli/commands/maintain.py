@@ -163,14 +163,14 @@ def build_request(args: argparse.Namespace) -> MaintainRequest:
 
 def _build_options(args: argparse.Namespace) -> Options:
     """Build the options from the flags, except for `hold`, whose default the handler chooses."""
-    from zktui.maintenance.model.options import ELECTIONS_CODE, OPTION_SPECS, OptionKind, Options
+    from zktui.maintenance.model.options import ELECTIONS_CODE, NO_LANDING_CODE, OPTION_SPECS, OptionKind, Options
 
     fields: dict[str, Any] = {
         option.field: getattr(args, option.field) for option in OPTION_SPECS if option.kind is not OptionKind.HOLD
     }
     codes = frozenset[str](args.acknowledged)
-    if args.yes:  # There are no prompts, so an unplanned election is accepted in advance.
-        codes |= {ELECTIONS_CODE}
+    if args.yes:  # There are no prompts, so what would pause the run is accepted in advance.
+        codes |= {ELECTIONS_CODE, NO_LANDING_CODE}
     grace_period = None if args.grace_period < 0 else args.grace_period
     fields.update(grace_period=grace_period, acknowledged=codes, no_wait_for=frozenset(args.no_wait_for))
     return Options(**fields)

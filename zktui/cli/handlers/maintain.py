@@ -18,12 +18,14 @@ from zktui.cli.handlers.run_follower import RunFollower, format_ending
 from zktui.cli.handlers.select_ensemble import require_ensembles
 from zktui.cli.handlers.status import wait_for_sync
 from zktui.core.advice import command_hints
+from zktui.core.cache.store import natural_sort_key
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Options
 from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.maintenance.planner.document.overview import build_plan_document
+from zktui.maintenance.planner.node_selection import explain_added_nodes
 from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.session import Session
@@ -69,8 +71,9 @@ async def run_maintain(session: Session, request: MaintainRequest) -> int:
     """Plan, confirm and run a maintenance, and return the exit code. Raises ZktuiError if planning is impossible."""
     await wait_for_sync(session, "the plan may be incomplete")
     await require_ensembles(session, writes=True)
-    nodes = await _select_nodes(session, request)
+    nodes, added = await _select_nodes(session, request)
     plan = await session.maintenance.review(nodes, resolve_options(request, len(nodes)))
+    plan = explain_added_nodes(plan, added)
     _print_plan(plan, request)
 
     if request.plan_only or not plan.can_start:
@@ -112,15 +115,18 @@ def get_plan_exit_code(plan: Plan) -> int:
     return EXIT_FORBIDDEN if all(stop.code == "permission" for stop in plan.stops) else EXIT_BLOCKED
 
 
-async def _select_nodes(session: Session, request: MaintainRequest) -> tuple[str, ...]:
-    """Return the named nodes, plus those selected by --selector or --ensemble-nodes."""
-    if not (request.selector or request.ensemble_nodes):
-        return request.nodes
+async def _select_nodes(session: Session, request: MaintainRequest) -> tuple[tuple[str, ...], set[str]]:
+    """Return all nodes of the run, and those among them that only --ensemble-nodes selects."""
+    select = session.maintenance.select_nodes
     try:
-        selected = await session.maintenance.select_nodes(request.selector, ensemble_nodes=request.ensemble_nodes)
+        by_label = await select(request.selector) if request.selector else ()
+        by_ensemble = await select(ensemble_nodes=True) if request.ensemble_nodes else ()
     except RunStartError as error:
         raise BlockedError(error.message, error.hint) from error
-    return tuple(dict.fromkeys((*request.nodes, *selected)))
+
+    selected = sorted((*by_label, *by_ensemble), key=natural_sort_key)
+    added = set(by_ensemble).difference(request.nodes, by_label)
+    return tuple(dict.fromkeys((*request.nodes, *selected))), added
 
 
 def resolve_options(request: MaintainRequest, node_count: int) -> Options:

@@ -29,11 +29,11 @@ def find_excess_elections(ctx: StepContext) -> PauseReason | None:
     if total <= planned:
         return None
 
-    leader_names = [pod.name for pod in ctx.list_member_pods() if pod.uid in remaining and _is_leader(ctx, pod.uid)]
+    leaders = [pod for pod in ctx.list_member_pods() if pod.uid in remaining and _is_leader(ctx, pod.uid)]
     text = f"The run now needs {format_count(total, 'election')} ({planned} planned)"
-    if leader_names:
-        text += f". The leader on {ctx.node.name} is now {' and '.join(leader_names)}"
-    subject = " ".join((str(total), ctx.node.name, *leader_names))
+    for leader in leaders:
+        text += f". {ctx.name_pod(leader)} on {leader.node} is now the leader"
+    subject = " ".join((str(total), ctx.node.name, *(leader.name for leader in leaders)))
     return PauseReason("elections", subject, text)
 
 

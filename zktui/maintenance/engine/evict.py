@@ -8,7 +8,15 @@ from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.pdb import EvictionAllowance, predict_eviction
 from zktui.core.zookeeper.types import Ensemble, ServerMode, ServerRole
-from zktui.maintenance.engine import lease_renewal, members_first, ordinary_pods, sent_evictions, unknown_servers
+from zktui.maintenance.engine import (
+    lease_renewal,
+    members_first,
+    ordinary_pods,
+    sent_evictions,
+    unknown_servers,
+    unplanned_pending,
+)
+from zktui.maintenance.engine.pause import pause_unless_acknowledged
 from zktui.maintenance.engine.sent_evictions import can_retry, fail_on_pod_timeout
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates
 from zktui.maintenance.gates.no_rollout import check_node_ready
@@ -17,8 +25,10 @@ from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
 from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import NO_REJECTION, JournalKind, NodeStep, PodRun, PodStep
-from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
+from zktui.maintenance.model.run import NO_REJECTION, JournalKind, NodeStep, PodRun, PodStep, RunStatus
+from zktui.maintenance.snapshot.paths import has_expired_path, list_paths
+from zktui.maintenance.snapshot.restart_facts import PASS_MAX_AGE, has_expired_storage
+from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.run_state import StepContext, find_pod
@@ -39,7 +49,8 @@ def advance_drain(ctx: StepContext) -> bool:
     members_first.track_refusals(ctx)
     # A member goes before any retry, because on a slow link a retry is always due.
     for send_next in (_advance_members, ordinary_pods.evict_due_pods, _evict_next_unknown_server):
-        if ctx.state.pending_effect is None and ctx.state.closing is None:
+        is_active = ctx.state.closing is None and ctx.run.status is not RunStatus.PAUSED
+        if is_active and ctx.state.pending_effect is None:
             send_next(ctx)
     return False
 
@@ -78,26 +89,42 @@ def _are_open(gates: Iterable[Gate]) -> bool:
     return all(gate.is_open for gate in gates)
 
 
-def get_storage_max_age(ctx: StepContext, *, uncached: bool) -> float | None:
-    """Return how old the restart facts may be in the next snapshot, or None if no gate needs them.
+def add_restart_facts(ctx: StepContext, scope: SnapshotScope) -> SnapshotScope:
+    """Add the restart facts to the scope, if a gate needs them.
 
-    Disks and dependencies are read anew for each snapshot that can decide the eviction of a member.
+    An exec can outlast the Lease renewal that announces an eviction, so the snapshot after that renewal repeats none.
     """
-    node = ctx.run.node
-    snapshot = ctx.state.snapshot
-    if node is None:
-        return None
-    if node.step.is_untouched:  # Its pods may not be listed yet, and the gates decide on the cordon too.
-        pods = ctx.list_member_pods() if snapshot else ()
-        return STORAGE_MAX_AGE if any(pod.node == node.name for pod in pods) else None
-    if not any(pod.member and pod.step.awaits_eviction for pod in node.pods):
-        return None
+    if not _needs_restart_facts(ctx):
+        return scope
+    is_deciding = _is_member_announced(ctx) and is_eviction_imminent(ctx)
+    return replace(scope, storage_max_age=PASS_MAX_AGE, decides_eviction=is_deciding)
 
-    is_member_announced = any(pod.member and _is_announced(ctx, pod) for pod in node.pods)
-    if is_member_announced or is_member_next(ctx):
-        return 0.0 if uncached else STORAGE_MAX_AGE
+
+def _is_member_announced(ctx: StepContext) -> bool:
+    return any(pod.member and _is_announced(ctx, pod) for pod in ctx.node.pods)
+
+
+def _needs_restart_facts(ctx: StepContext) -> bool:
+    node = ctx.node
+    is_first_snapshot = ctx.state.snapshot is None
+    if node.step.is_untouched:  # Its pods may not be listed yet, and the gates decide on the cordon too.
+        return not is_first_snapshot and any(pod.node == node.name for pod in ctx.list_member_pods())
+    if not any(pod.member and pod.step.awaits_eviction for pod in node.pods):
+        return False
     # Nothing is repeated while other pods leave. A resumed run has yet to learn which names to look up meanwhile.
-    return STORAGE_MAX_AGE if snapshot is None else None
+    return _is_member_announced(ctx) or is_member_next(ctx) or is_first_snapshot
+
+
+def _has_expired_inspection(ctx: StepContext) -> bool:
+    """Return whether a disk or a path has to be checked again before a member's eviction is announced or sent."""
+    names_since = ctx.node.last_other_deletion
+    for ensemble in ctx.state.ensembles:
+        paths = list_paths(ctx.snapshot, ensemble, draining=(ctx.node.name,))
+        if has_expired_path(ctx.snapshot, paths, ctx.now, names_since):
+            return True
+        if has_expired_storage(ctx.snapshot, ensemble, ctx.now, PASS_MAX_AGE):
+            return True
+    return False
 
 
 def order_members(ctx: StepContext, members: list[PodRun]) -> list[PodRun]:
@@ -153,6 +180,9 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
         last_rejection=ctx.state.drain.rejections.get(pod.key.uid, NO_REJECTION),
         stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.is_on_last_node,
         left_cordoned=frozenset(n.name for n in run.nodes if n.step is NodeStep.LEFT_CORDONED),
+        accepts_pending=unplanned_pending.is_accepted(ctx, pod),
+        fellows=_list_fellows(ctx, pod),
+        is_before_cordon=node.step.is_untouched,
     )
 
     closed_since: Mapping[GateName, float | None] = {gate.name: gate.closed_since for gate in pod.gates}
@@ -160,6 +190,11 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
         _with_history(ctx, pod, gate, closed_since.get(gate.name))
         for gate in evaluate_gates(ctx.snapshot, request, ctx.now)
     )
+
+
+def _list_fellows(ctx: StepContext, pod: PodRun) -> tuple[str, ...]:
+    waiting = (other for other in ctx.node.pods if other.ensemble == pod.ensemble and other.step.awaits_eviction)
+    return tuple(other.key.name for other in waiting if other.key != pod.key)
 
 
 def _list_moved_members(ctx: StepContext, *, excluding: PodKey) -> tuple[MovedMember, ...]:
@@ -226,7 +261,15 @@ def _choose_member(ctx: StepContext, ordered: list[PodRun]) -> PodRun | None:
 
     If there is none, show the gates of the first member, which is the one to wait for.
     """
-    evictable = [pod for pod in ordered if _are_open(evaluate_member_gates(ctx, pod)) and can_retry(ctx, pod)]
+    gates = {pod.key: evaluate_member_gates(ctx, pod) for pod in ordered}
+    evictable = [pod for pod in ordered if _are_open(gates[pod.key]) and can_retry(ctx, pod)]
+    stranded = [pod for pod in ordered if _lacks_only_room(gates[pod.key]) and can_retry(ctx, pod)]
+    if not evictable and stranded and unplanned_pending.will_uncordon(ctx):
+        if pause_unless_acknowledged(ctx, unplanned_pending.build_reason(ctx, stranded[0]), "no-landing-accepted"):
+            _put_back_members(ctx, ordered)
+            return None
+        evictable = stranded
+
     shown = evictable[0] if evictable else ordered[0]
     for other in ordered:
         if other.key != shown.key and other.step is PodStep.GATE:
@@ -234,6 +277,11 @@ def _choose_member(ctx: StepContext, ordered: list[PodRun]) -> PodRun | None:
 
     is_open = update_gates(ctx, shown)
     return shown if is_open and evictable else None
+
+
+def _lacks_only_room(gates: Iterable[Gate]) -> bool:
+    closed = [gate for gate in gates if not gate.is_open]
+    return len(closed) == 1 and closed[0].fits_own_node
 
 
 def _advance_members(ctx: StepContext) -> None:
@@ -249,7 +297,7 @@ def _advance_members(ctx: StepContext) -> None:
 
 
 def _put_back_members(ctx: StepContext, members: list[PodRun]) -> None:
-    """Withdraw the gates and the announcement of a member that has to wait for other pods after all."""
+    """Withdraw the gates and the announcement of a member that has to wait for other pods, or for the user."""
     for pod in members:
         if pod.step is PodStep.GATE:
             ctx.update_pod(pod.key.uid, step=PodStep.PENDING, gates=(), note="")
@@ -260,10 +308,17 @@ def _put_back_members(ctx: StepContext, members: list[PodRun]) -> None:
 def _evict_next_member(ctx: StepContext, members: list[PodRun]) -> None:
     ordered = order_members(ctx, members)
     chosen = _choose_member(ctx, ordered)
+    if ctx.run.status is RunStatus.PAUSED:
+        return
     if chosen is not None:
-        if members_first.admit_member(ctx, chosen):
+        if _has_expired_inspection(ctx):
+            ctx.update(intent=None)
+            ctx.set_message(f"Checking the disks and election paths again before evicting {ctx.name_pod(chosen.key)}")
+        elif members_first.admit_member(ctx, chosen):
             _evict_once_announced(ctx, chosen)
         return
+    if any(gate.progress is not None and not gate.is_open for gate in ctx.run.gates):
+        ctx.update(intent=None)  # After a kill in this wait, an announced eviction would be in doubt.
 
     first = ordered[0]
     # `first` still has the gates from before this snapshot.

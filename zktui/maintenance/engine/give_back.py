@@ -62,14 +62,14 @@ def widen_scope(ctx: StepContext, scope: SnapshotScope) -> SnapshotScope:
     """Add what shows whether an evicted pod is missed. Once the node is to be given back, leave out what is slow."""
     if ctx.state.drain.give_back_reason:
         return replace(scope, configs=False, storage_max_age=None)
-    deletion_times = [p.deleted_at for p in ctx.node.pods if not p.member and p.deleted_at is not None]
-    if not deletion_times or ctx.node.step not in (NodeStep.DRAIN, NodeStep.DRAINED):
+    last_deletion = ctx.node.last_other_deletion
+    if last_deletion is None or ctx.node.step not in (NodeStep.DRAIN, NodeStep.DRAINED):
         return scope
 
     names_since = ctx.now - NAMES_INTERVAL
     if not any(pod.step in (PodStep.PENDING, PodStep.TERMINATING) for pod in ctx.node.remaining_ordinary_pods):
         # A member may be next, so the lookups must follow the last deletion.
-        names_since = max(names_since, *deletion_times)
+        names_since = max(names_since, last_deletion)
     scope = replace(scope, names_since=names_since)
     if not is_allowed(ctx) or not _describe_symptom(ctx):
         return scope

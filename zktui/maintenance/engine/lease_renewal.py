@@ -97,15 +97,21 @@ def store_progress(ctx: StepContext) -> bool:
 def announce_intent(ctx: StepContext, verb: IntentVerb, target: str) -> bool:
     """Return whether the Lease is held and announces this change, so that it can be sent. If not, start that write."""
     ctx.update(intent=Intent(verb, target))
-    return _renew_if_due(ctx, max_age=MAX_RENEWAL_AGE, max_progress_delay=0.0)
+    return _announce(ctx)
 
 
 def announce_batch(ctx: StepContext, uids: frozenset[str]) -> bool:
-    """Return whether the Lease is held and announces the eviction of these ordinary pods. If not, start that write.
-
-    A fresh read that shows this run as the holder stands in for a recent renewal, so that a retry writes nothing.
-    """
+    """Return whether the Lease is held and announces the eviction of these ordinary pods. If not, start that write."""
     ctx.update_drain(batch=ctx.state.drain.batch | uids)
+    return _announce(ctx)
+
+
+def _announce(ctx: StepContext) -> bool:
+    """Write the record if it has changed, or if the last renewal is too old. Return True if neither is the case.
+
+    A fresh read that shows this run as the holder stands in for a recent renewal. A retry thus writes nothing, and slow
+    reads cannot outdate each renewal in turn.
+    """
     is_confirmed = all(_was_read_as_held(ctx, namespace) for namespace in ctx.state.namespaces)
     return _renew_if_due(ctx, max_age=RENEW_INTERVAL if is_confirmed else MAX_RENEWAL_AGE, max_progress_delay=0.0)
 

@@ -8,12 +8,11 @@ from __future__ import annotations
 
 from zktui.maintenance.engine import give_back
 from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine.unplanned_pending import fits_elsewhere
 from zktui.maintenance.gates.refused_pods import describe_next_action, describe_refusal, find_refusing_budget
 from zktui.maintenance.model.run import PodRun
 from zktui.maintenance.model.single_pod_budgets import MEMBER_FIRST_CODE, MEMBER_NEEDS_NODE_CODE, MEMBERS_FIRST_AFTER
-from zktui.maintenance.snapshot.placement import find_placement
-from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
-from zktui.maintenance.state.run_state import StepContext, find_pod
+from zktui.maintenance.state.run_state import StepContext
 from zktui.maintenance.state.waits import Awaited, WaitKey
 
 
@@ -43,7 +42,7 @@ def _has_only_refused_pods(ctx: StepContext) -> bool:
 def admit_member(ctx: StepContext, member: PodRun) -> bool:
     """Return whether a member with open gates may go. If nothing could end its downtime, fail the run instead."""
     refused = ctx.node.remaining_ordinary_pods
-    if not refused or _fits_elsewhere(ctx, member):
+    if not refused or fits_elsewhere(ctx, member.key.uid):
         return True
 
     obstacle = give_back.refusal_obstacle_reason(ctx)
@@ -62,13 +61,6 @@ def admit_member(ctx: StepContext, member: PodRun) -> bool:
     ctx.update_run(blocked=True)
     fail_run(ctx, MEMBER_NEEDS_NODE_CODE, reason)
     return False
-
-
-def _fits_elsewhere(ctx: StepContext, member: PodRun) -> bool:
-    observed = find_pod(ctx.snapshot, member.key.uid, ctx.node.name)
-    if observed is None:
-        return False
-    return not find_placement(observed, build_scheduling_state(ctx.snapshot, drained=ctx.node.name)).needs_uncordon
 
 
 def record_reason(ctx: StepContext, member: PodRun) -> None:

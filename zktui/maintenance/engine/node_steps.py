@@ -10,7 +10,7 @@ from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import (
     check_waits,
-    cordon_ahead,
+    cordon_owner,
     election_budget,
     evict,
     give_back,
@@ -25,13 +25,13 @@ from zktui.maintenance.engine import (
 from zktui.maintenance.engine.baseline import record_baseline
 from zktui.maintenance.engine.finish import fail_on_timeout, fail_run
 from zktui.maintenance.engine.manual_cordon import describe_cordon_reply
-from zktui.maintenance.engine.pause import NOT_EVICTABLE_CODE, on_foreign_uncordon, pause_run
+from zktui.maintenance.engine.pause import NOT_EVICTABLE_CODE, on_foreign_uncordon, pause_run, pause_unless_acknowledged
 from zktui.maintenance.engine.pod_list import ListingError, ListingFailure, PodListing, list_pods
 from zktui.maintenance.gates.exec_checks import missing_quorum_reason
 from zktui.maintenance.gates.phrases import describe_not_ready_node
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.eviction_result import is_outcome_unknown
-from zktui.maintenance.model.options import ELECTIONS_CODE, NO_HOLD
+from zktui.maintenance.model.options import NO_HOLD
 from zktui.maintenance.model.plan import Gate, GateName
 from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeRun, NodeStep, PodRun, PodStep, RunStatus
 from zktui.maintenance.state.effects import AnnotateNode, CordonNode
@@ -100,7 +100,7 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
     observed = find_node(ctx.snapshot, ctx.node.name)
     if not has_leases or observed is None:
         return
-    if _pause_for_elections(ctx) or cordon_ahead.cordon_ahead(ctx):
+    if _pause_for_elections(ctx):
         return
 
     if observed.unschedulable:
@@ -164,17 +164,11 @@ def _fail_at_limit(ctx: StepContext, key: WaitKey, reason: str) -> None:
 def _pause_for_elections(ctx: StepContext) -> bool:
     """Pause once for each distinct excess of elections over the plan. Return whether the run was paused."""
     reason = election_budget.find_excess_elections(ctx)
-    if reason is None or not ctx.mark_reported(reason):
-        return False
-    if ELECTIONS_CODE in ctx.run.plan.options.acknowledged:
-        ctx.note("elections-accepted", f"{reason.text}. Accepted in advance")
-        return False
-    pause_run(ctx, reason, "Resume to accept this")
-    return True
+    return reason is not None and pause_unless_acknowledged(ctx, reason, "elections-accepted")
 
 
 def _on_already_cordoned(ctx: StepContext, observed: Node) -> None:
-    cordon_ahead.resolve_unconfirmed_cordon(ctx, observed)
+    cordon_owner.resolve_unconfirmed_cordon(ctx, observed)
     if not ctx.node.cordoned_by_us and not ctx.node.has_unknown_cordon:
         run_id = get_cordon_run_id(observed)
         author = f"run {run_id}" if run_id else "someone else"
@@ -242,8 +236,12 @@ def _refresh_pods(ctx: StepContext) -> bool:
 
 
 def _record_new_pods(ctx: StepContext, listing: PodListing) -> None:
+    successors = {moved.successor for moved in ctx.state.iter_pods()}
     for pod in listing.new_pods:
-        text = f"{ctx.name_pod(pod.key)} is new on {ctx.node.name} since the review, and will also be evicted"
+        if pod.key in successors:
+            text = f"{ctx.name_pod(pod.key)} moved to {ctx.node.name} during this run, and will be evicted again"
+        else:
+            text = f"{ctx.name_pod(pod.key)} is new on {ctx.node.name} since the review, and will also be evicted"
         ctx.note("new-pod", text, pod.key, routine=not pod.is_server)
 
 
@@ -316,16 +314,15 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
     """Apply the reply to a cordon or an uncordon. A rejection that a retry cannot fix fails the run."""
     name = change.node.name
     is_current = ctx.run.node is not None and ctx.node.name == name
-    is_early = change.unschedulable and not is_current
     result = describe_cordon_reply(name, reply, unschedulable=change.unschedulable)
-    ctx.record(JournalKind.REPLY, result, routine=is_early and isinstance(reply, Success))
+    ctx.record(JournalKind.REPLY, result)
 
     match reply:
         case Success():
             cordon = ctx.state.cordon
             ctx.update_cordon(unconfirmed=cordon.unconfirmed - {name}, foreign=cordon.foreign - {name})
             if change.unschedulable:
-                _on_cordoned(ctx, name, is_early=is_early)
+                _on_cordoned(ctx)
             else:
                 _on_uncordoned(ctx, name, is_current=is_current)
         case Rejection(code=code) if code not in (404, 409, 429) and code < 500:
@@ -334,19 +331,16 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
             _on_failed_attempt(ctx, change, is_current=is_current, is_unknown=is_outcome_unknown(reply))
 
 
-def _on_cordoned(ctx: StepContext, name: str, *, is_early: bool) -> None:
-    if is_early:
-        ctx.update_cordon(ahead_done=ctx.state.cordon.ahead_done | {name}, attempts=0)
-        ctx.update_named_node(name, cordoned_by_us=True)
-    else:
-        ctx.update_cordon(accepted_uncordon="")
-        ctx.update_node(cordoned_by_us=True)
-        _enter_drain(ctx)
+def _on_cordoned(ctx: StepContext) -> None:
+    ctx.update_cordon(accepted_uncordon="")
+    ctx.update_node(cordoned_by_us=True)
+    _enter_drain(ctx)
 
 
 def _on_uncordoned(ctx: StepContext, name: str, *, is_current: bool) -> None:
     if not is_current:
         ctx.update_requests(extra_uncordon="")
+        ctx.update_cordon(attempts=0)
         ctx.update_named_node(name, cordoned_by_us=False)
     elif ctx.state.drain.give_back_reason:
         give_back.finish_give_back(ctx)
@@ -371,7 +365,7 @@ def _on_failed_attempt(ctx: StepContext, change: CordonNode, *, is_current: bool
     if attempts >= MAX_CORDON_ATTEMPTS:
         verb = "cordon" if is_cordon else "uncordon"
         fail_run(ctx, "cordon-failed", f"Cannot {verb} {name}: {attempts} attempts failed")
-    elif is_current and is_cordon and not is_unknown:
+    elif is_cordon and not is_unknown:
         ctx.enter_node_step(NodeStep.ACQUIRE)
 
 

@@ -8,7 +8,7 @@ from zktui.core.kube.objects import DisruptionBudget, Node, Pod, PodKey
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, MemberReport
 from zktui.maintenance.engine import unknown_servers
-from zktui.maintenance.engine.cordon_ahead import disown_cordon, track_other_cordons
+from zktui.maintenance.engine.cordon_owner import disown_cordon, track_other_cordons
 from zktui.maintenance.engine.quorum_tracker import track_quorum
 from zktui.maintenance.engine.unplanned import (
     add_unplanned,
@@ -17,6 +17,7 @@ from zktui.maintenance.engine.unplanned import (
     track_unplanned,
     track_updates,
 )
+from zktui.maintenance.gates.down_ensembles import is_waived
 from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
 from zktui.maintenance.gates.phrases import describe_budget, describe_stabilization
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
@@ -222,6 +223,9 @@ def _mark_deleted(ctx: StepContext, pod: PodRun) -> PodRun:
     if not was_evicted:
         text += ", not by this run"
     ctx.record(JournalKind.DELETED, text, pod.key, {"evicted": was_evicted}, routine=was_evicted or not pod.is_server)
+    ensemble = ctx.state.get_ensemble(pod.ensemble)
+    if ensemble is not None and is_waived(ctx.state, ensemble):  # Like an ordinary pod, it is not followed further.
+        ctx.update_pod(pod.key.uid, member=False, ensemble=None, outage_accepted=False)
     return ctx.update_pod(pod.key.uid, step=PodStep.DELETED, deleted_at=ctx.now, gates=(), note="")
 
 
@@ -276,13 +280,15 @@ def _queue_for_eviction(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
 
 def _track_unscheduled(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
     planned = ctx.state.find_planned_member(pod, ctx.node.name)
-    is_expected = planned is not None and planned.placement.needs_uncordon
+    is_planned = planned is not None and planned.placement.needs_uncordon
+    # A lack of room is only a forecast until the scheduler confirms it.
+    is_confirmed = successor.is_unschedulable or (planned is not None and planned.placement.pinned)
     waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.key.uid))
     is_stuck = successor.is_unschedulable and waited >= UNSCHEDULABLE_AFTER
 
     if pod.step is PodStep.UNSCHEDULABLE:
         step = pod.step
-    elif is_expected or is_stuck:
+    elif (is_planned and is_confirmed) or is_stuck:
         step = PodStep.UNSCHEDULABLE
         text = f"{ctx.name_pod(successor)} is Pending: no node can take it until one is uncordoned"
         ctx.note("unschedulable", text, successor.key)

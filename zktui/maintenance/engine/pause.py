@@ -5,11 +5,12 @@ from __future__ import annotations
 from zktui.maintenance.engine import election_budget
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pod_list import PodListing, list_pods
+from zktui.maintenance.engine.unplanned_pending import fits_elsewhere
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions, find_foreign_drains
-from zktui.maintenance.model.options import ELECTIONS_CODE
+from zktui.maintenance.model.options import ELECTIONS_CODE, NO_LANDING_CODE
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import JournalKind, NodeStep, RunStatus
-from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node, is_node_gone
+from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node, find_pod, is_node_gone
 from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.text import format_duration
 
@@ -27,6 +28,20 @@ def pause_run(ctx: StepContext, cause: PauseReason, next_action: str, code: str 
     ctx.update_run(status=RunStatus.PAUSED, message=f"Paused. {message}", reason=message, reason_code=code)
     ctx.update_pause(cause=cause)
     ctx.start_wait(_PAUSE_WAIT_KEY)
+
+
+def pause_unless_acknowledged(ctx: StepContext, cause: PauseReason, accepted_code: str) -> bool:
+    """Pause once for a cost that the plan did not show, and return whether the run was paused.
+
+    If the cause's code is acknowledged, a note with `accepted_code` takes the place of the pause.
+    """
+    if not ctx.mark_reported(cause):
+        return False
+    if cause.code in ctx.run.plan.options.acknowledged:
+        ctx.note(accepted_code, f"{cause.text}. Accepted in advance")
+        return False
+    pause_run(ctx, cause, "Resume to accept this")
+    return True
 
 
 def resume_run(ctx: StepContext, text: str) -> None:
@@ -79,6 +94,9 @@ def _is_gone(ctx: StepContext, cause: PauseReason) -> bool:
     if cause.code == ELECTIONS_CODE:
         has_leaders = all(snapshot.find_leader(ensemble) is not None for ensemble in ctx.state.ensembles)
         return has_leaders and election_budget.find_excess_elections(ctx) is None
+    if cause.code == NO_LANDING_CODE:
+        has_left = find_pod(snapshot, cause.subject, ctx.node.name) is None
+        return has_left or fits_elsewhere(ctx, cause.subject)
     if cause.code == _UPDATE_CODE:
         return cause.subject not in ctx.state.observed.surroundings.updates
     return cause not in _list_disruptions(ctx) and (cause.code != "cordon" or snapshot.nodes.is_fresh(ctx.now))

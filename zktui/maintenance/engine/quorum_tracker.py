@@ -14,6 +14,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
+from zktui.maintenance.gates.down_ensembles import format_down_code, is_ensemble_down, is_waived
 from zktui.maintenance.model.outcome import EnsembleCondition
 from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep, PodRun
 from zktui.maintenance.state.run_state import QuorumObservation, StepContext
@@ -36,7 +37,8 @@ def track_quorum(ctx: StepContext, election_causes: Mapping[EnsembleKey, str]) -
 
     degraded = any(_has_member_down(ctx, ensemble) and not quorum.is_fully_serving for ensemble, quorum in quorums)
     since = ctx.run.degraded_since if ctx.run.degraded_since is not None else ctx.now
-    ctx.update_run(spare=_compute_spare([quorum for _, quorum in quorums]), degraded_since=since if degraded else None)
+    guarded = [quorum for ensemble, quorum in quorums if not is_waived(ctx.state, ensemble)]
+    ctx.update_run(spare=_compute_spare(guarded), degraded_since=since if degraded else None)
 
 
 def _record_configs(ctx: StepContext) -> None:
@@ -87,7 +89,8 @@ def _assess_ensemble(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus)
     excused = _list_excused_members(ctx, ensemble)
     expected = _count_expected_members(ctx, ensemble, up_at_start, excused)
     has_no_quorum = quorum.health is QuorumHealth.NO_QUORUM
-    is_accepted = quorum.health is not QuorumHealth.QUORUM and any(pod.outage_accepted for pod in excused)
+    may_be_down = is_waived(ctx.state, ensemble) or any(pod.outage_accepted for pod in excused)
+    is_accepted = quorum.health is not QuorumHealth.QUORUM and may_be_down
 
     config = ctx.state.observed.configs.get(ensemble.key)
     is_spread = len({pod.node for pod in pods}) == len(pods)
@@ -134,10 +137,19 @@ def _update_start_state(ctx: StepContext, ensemble: Ensemble, up: set[str]) -> f
     """Return the members that were up at the start. Until the first change, a slow first poll is corrected."""
     known = ctx.state.observed.up_at_start.get(ensemble.key)
     is_untouched = ctx.state.start.part == 1 and all(node.step.is_untouched for node in ctx.run.nodes)
-    if known is None or (is_untouched and len(up) > len(known)):
+    if known is None or (is_untouched and len(up) > len(known)) or _has_waiver_changed(ctx, ensemble):
         known = frozenset(up)
         ctx.update_observed(up_at_start={**ctx.state.observed.up_at_start, ensemble.key: known})
     return known
+
+
+def _has_waiver_changed(ctx: StepContext, ensemble: Ensemble) -> bool:
+    """Return whether an ensemble that is acknowledged as down has come up, or has gone down without the run's doing."""
+    if format_down_code(ensemble) not in ctx.run.plan.options.acknowledged:
+        return False
+    if is_waived(ctx.state, ensemble):
+        return ctx.snapshot.find_leader(ensemble) is not None
+    return is_ensemble_down(ctx.snapshot, ensemble) and not _has_member_down(ctx, ensemble)
 
 
 def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, update: str) -> None:
@@ -145,7 +157,7 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, u
     new = _build_observation(ctx, quorum, old)
     description = f"Quorum unconfirmed: {quorum.describe_late()}" if quorum.late else describe_quorum(quorum)
     text = ctx.label_ensemble(ensemble, description)
-    routine = old is None or not _is_news(ctx, ensemble, old, new)
+    routine = old is None or is_waived(ctx.state, ensemble) or not _is_news(ctx, ensemble, old, new)
 
     if old is None or _has_changed(old, new):
         data = _change_to_json(ensemble, quorum, old, new)

@@ -16,7 +16,7 @@ from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import (
     check_waits,
-    cordon_ahead,
+    cordon_owner,
     election_budget,
     evict,
     exec_steps,
@@ -41,6 +41,8 @@ from zktui.maintenance.engine.observe import list_unproven_successors, observe
 from zktui.maintenance.engine.outcome import TAKEN_OVER_CODE
 from zktui.maintenance.engine.pause import advance_pause, pause_for_disruption
 from zktui.maintenance.engine.poll_interval import compute_poll_delay
+from zktui.maintenance.engine.stalls import fail_if_stalled
+from zktui.maintenance.gates.down_ensembles import list_silent_ensembles
 from zktui.maintenance.gates.exec_checks import is_outage_accepted
 from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.model.run import (
@@ -77,6 +79,7 @@ from zktui.maintenance.state.effects import (
 from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.journal import IN_DOUBT_OUTCOME
 from zktui.maintenance.state.journal_metadata import plan_to_json
+from zktui.maintenance.state.lease import MAX_RENEWAL_AGE
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations
 from zktui.maintenance.state.run_state import MachineState, StepContext
 from zktui.util.structs import replace
@@ -182,7 +185,7 @@ def _journal_opening_notes(ctx: StepContext) -> None:
             ctx.note("node-finished-elsewhere", f"Skipping {node.name}: run {node.finished_by} has finished it")
     for node in run.nodes:
         if node.has_unknown_cordon:
-            cordon_ahead.note_unknown_cordon(ctx, node.name)
+            cordon_owner.note_unknown_cordon(ctx, node.name)
 
     for finding in ctx.state.start.warnings:
         ctx.note(finding.code, f"Warning: {finding.text}")
@@ -259,7 +262,9 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         needs_configs = uncached or not _is_draining_ordinary_pods(ctx)
 
     current_name = node.name if node is not None else ""
-    names = (current_name, state.requests.extra_uncordon, *until.list_successor_nodes(state))
+    names = [current_name, state.requests.extra_uncordon, *until.list_successor_nodes(state)]
+    if early := cordon_owner.find_early_cordon(ctx.run):
+        names.append(early.name)
     scope = SnapshotScope(
         state.ensembles,
         nodes=tuple(dict.fromkeys(filter(None, names))),
@@ -275,11 +280,12 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         statefulsets=True,
         all_nodes=True,
         checks=check_waits.build_check_scope(ctx),
-        storage_max_age=evict.get_storage_max_age(ctx, uncached=uncached),
+        without_config=list_silent_ensembles(state),
         moving_nodes=frozenset(later.name for later in ctx.run.nodes if not later.step.is_finished),
     )
 
     if node is not None:
+        scope = evict.add_restart_facts(ctx, scope)
         scope = give_back.widen_scope(ctx, _build_scope_for_node(state, node, scope))
     return unknown_servers.widen_scope(state, scope)
 
@@ -342,7 +348,7 @@ def _on_snapshot(ctx: StepContext) -> None:
     if ctx.state.closing is not None:
         lease_renewal.resolve_unconfirmed_leases(ctx)
         return
-    if ctx.run.aborting:
+    if ctx.run.aborting or fail_if_stalled(ctx):
         return
 
     has_leases = lease_renewal.ensure_leases(ctx)
@@ -369,6 +375,8 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
         advance_pause(ctx)
         return
 
+    if has_leases and cordon_owner.lift_early_cordon(ctx):
+        return
     if advance_skip(ctx):
         return
     if (
@@ -406,6 +414,10 @@ def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
     if not _can_continue(ctx) or not isinstance(event.reply, Success) or exec_steps.is_start_due(state):
         return
 
+    time_for_all_leases = (ctx.now - event.reply.at) * len(state.namespaces)
+    if isinstance(event.change, UpdateLease) and time_for_all_leases > MAX_RENEWAL_AGE:
+        return  # renewals would follow each other without a snapshot, and so without a time limit
+
     if state.requests.extra_uncordon:
         if isinstance(event.change, UpdateLease) and _holds_all_leases(ctx):
             _uncordon_extra_node(ctx, has_leases=True)
@@ -430,7 +442,8 @@ def _can_continue(ctx: StepContext) -> bool:
     run = ctx.run
     busy = state.pending_effect is not None or state.closing is not None or run.aborting
     has_request = remediate.has_pending_remediation(state) or state.requests.skipping or state.start.abandoning
-    return run.status is RunStatus.RUNNING and not (busy or has_request)
+    has_early_cordon = cordon_owner.find_early_cordon(run) is not None
+    return run.status is RunStatus.RUNNING and not (busy or has_request or has_early_cordon)
 
 
 def _holds_all_leases(ctx: StepContext) -> bool:
@@ -499,7 +512,7 @@ def _on_reply(ctx: StepContext, event: ReplyInput) -> None:
     if not isinstance(change, CreateLease | UpdateLease):
         ctx.update(intent=None)
         is_active = ctx.run.status is RunStatus.RUNNING and not ctx.run.pausing and not ctx.run.aborting
-        if isinstance(change, CordonNode) and is_active and ctx.state.closing is None:
+        if isinstance(change, CordonNode) and change.unschedulable and is_active and ctx.state.closing is None:
             node_steps.announce_first_eviction(ctx)
     _complete_pause(ctx)
 

@@ -9,6 +9,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.node_health import TRACKED_STEPS
+from zktui.maintenance.gates.down_ensembles import is_waived
 from zktui.maintenance.gates.exec_checks import is_outage_accepted, list_landed_pods
 from zktui.maintenance.gates.rollout_in_progress import find_outdated_pods
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
@@ -39,7 +40,7 @@ def track_updates(ctx: StepContext) -> None:
         for group in ensemble.parts:
             name = ctx.qualify_name(group.namespace, group.owner_names[0])
             pods = find_outdated_pods(ctx.snapshot, ensemble, group, was_updating=name in updates)
-            if pods is None:
+            if pods is None or is_waived(ctx.state, ensemble):
                 updates.discard(name)
                 continue
 
@@ -215,7 +216,7 @@ def _count_outage(ctx: StepContext, ensemble: Ensemble, outage: OpenOutage) -> O
 
 def _is_outage_explained(ctx: StepContext, ensemble: Ensemble, seconds: float) -> bool:
     """Return whether the user accepted the outage, slow polls may feign it, or it is the run's own election."""
-    if any(is_outage_accepted(node, ensemble) for node in ctx.run.nodes):
+    if is_waived(ctx.state, ensemble) or any(is_outage_accepted(node, ensemble) for node in ctx.run.nodes):
         return True
     if ctx.state.observed.quorums[ensemble.key].late and seconds < TIMEOUT_OUTAGE_SECONDS:
         return True

@@ -17,8 +17,9 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.gates import phrases, quorum_rule
+from zktui.maintenance.gates.down_ensembles import is_eviction_acknowledged
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
-from zktui.maintenance.gates.no_rollout import evaluate_no_rollout_gate
+from zktui.maintenance.gates.no_rollout import check_node_ready, evaluate_no_rollout_gate
 from zktui.maintenance.gates.rejoin import not_rejoined_reason
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.gates.restart_checks import find_restart_gate
@@ -81,6 +82,12 @@ class GateInput(Struct, frozen=True):
     """Whether the command takes --spare and --accept-outage, so that a closed gate may recommend them."""
     left_cordoned: frozenset[str] = frozenset()
     """The earlier nodes of the run that the user chose to leave cordoned."""
+    accepts_pending: bool = False
+    """Whether the user has accepted that the member waits for the uncordon, against the plan."""
+    fellows: tuple[str, ...] = ()
+    """The names of the ensemble's other members that have yet to be evicted from the node."""
+    is_before_cordon: bool = False
+    """Whether the gates decide only on the cordon. DNS caches can expire while the node's other pods leave."""
 
 
 def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) -> tuple[Gate, ...]:
@@ -91,10 +98,16 @@ def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) ->
         return tuple(Gate(name, GateStatus.WAITING, evidence, snapshot.at) for name in GateName)
 
     quorum, settled, alone = evaluate_shared_gates(snapshot, request, pod, now)
+    no_rollout = evaluate_no_rollout_gate(snapshot, request.ensemble, pod, now, recovering=_is_recovering(request))
+    if is_eviction_acknowledged(snapshot, request.ensemble, pod, request.options.acknowledged):
+        quorum = Gate(GateName.QUORUM, GateStatus.OK, "The ensemble is already down (acknowledged)", snapshot.at)
+        settled = replace(quorum, name=GateName.SETTLED)
+        no_rollout = check_node_ready(snapshot, pod) or replace(quorum, name=GateName.NO_ROLLOUT)
+
     gates = (
         evaluate_budget_gate(snapshot, request, pod, now),
         quorum,
-        evaluate_no_rollout_gate(snapshot, request.ensemble, pod, now, recovering=_is_recovering(request)),
+        no_rollout,
         evaluate_schedulable_gate(
             snapshot,
             request.ensemble,
@@ -105,6 +118,8 @@ def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) ->
             stays_cordoned=request.stays_cordoned,
             options=request.options,
             left_cordoned=request.left_cordoned,
+            accepts_pending=request.accepts_pending,
+            fellows=request.fellows,
         ),
         settled,
         alone,
@@ -308,7 +323,7 @@ def evaluate_settled_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Po
 
     if gate := _find_recent_start_wait(snapshot, request, pod, period, now):
         return gate
-    if gate := _find_dns_cache_wait(snapshot, request, pod, now):
+    if not request.is_before_cordon and (gate := _find_dns_cache_wait(snapshot, request, pod, now)):
         return gate
 
     moved_count = sum(1 for moved in request.moved if moved.ensemble_uid == request.ensemble.key.uid)

@@ -10,6 +10,7 @@ from zktui.core.kube.labels import parse_selector
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.gates.down_ensembles import is_waived
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.plan import DrainAction, PodDrainVerdict
 from zktui.maintenance.model.run import NodeRun
@@ -107,6 +108,8 @@ def is_outage_accepted(node: NodeRun, ensemble: Ensemble) -> bool:
 def missing_quorum_reason(ctx: StepContext, nodes: Sequence[NodeRun]) -> str:
     """Return which ensemble is not known to have quorum, unless that is an outage accepted on one of the nodes."""
     for ensemble in ctx.state.ensembles:
+        if is_waived(ctx.state, ensemble):
+            continue
         observation = ctx.state.observed.quorums.get(ensemble.key)
         health = observation.health if observation is not None and not observation.late else QuorumHealth.UNKNOWN
         if health != QuorumHealth.QUORUM and not any(is_outage_accepted(node, ensemble) for node in nodes):

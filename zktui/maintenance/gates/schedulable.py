@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import enum
+from collections.abc import Sequence
 
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates import data_loss
+from zktui.maintenance.gates.down_ensembles import is_eviction_acknowledged
 from zktui.maintenance.gates.phrases import describe_stale
 from zktui.maintenance.model.options import Options, Until
 from zktui.maintenance.model.plan import (
@@ -21,8 +23,9 @@ from zktui.maintenance.model.plan import (
     RemedyKind,
 )
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
-from zktui.maintenance.snapshot.placement import find_placement, find_uncordon_candidates
-from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
+from zktui.maintenance.snapshot.placement import find_free_node, find_placement, find_uncordon_candidates
+from zktui.maintenance.snapshot.scheduling_state import build_drain_state
+from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names
 
 
@@ -48,10 +51,13 @@ def evaluate_schedulable_gate(
     stays_cordoned: bool,
     options: Options,
     left_cordoned: frozenset[str] = frozenset(),
+    accepts_pending: bool = False,
+    fellows: Sequence[str] = (),
 ) -> Gate:
     """Require a node that can take the member.
 
-    Waiting for the uncordon is allowed only if the plan predicted it, or if the user left the spare node cordoned.
+    Waiting for the uncordon is allowed only if the plan predicted it, the user left the spare node cordoned, or the
+    user `accepts_pending`. It is not allowed before the `fellows` have left, whose eviction would wait for this member.
     """
     name = GateName.SCHEDULABLE
     for observation, subject in ((snapshot.nodes, "Node"), *_list_storage_observations(snapshot, pod)):
@@ -61,12 +67,14 @@ def evaluate_schedulable_gate(
             return Gate(name, status, reason, observation.at, is_unread=observation.has_failed)
 
     at = snapshot.nodes.at
-    placement = find_placement(pod, build_scheduling_state(snapshot, drained=node))
+    placement = find_placement(pod, build_drain_state(snapshot, node))
     data_gate = check_volatile_data(
         snapshot, ensemble, pod, planned, options, now, leaves_node=not placement.needs_uncordon
     )
     if data_gate is not None:
         return data_gate
+    if is_eviction_acknowledged(snapshot, ensemble, pod, options.acknowledged):
+        return Gate(name, GateStatus.OK, "Its data is safe, and its rejoin is not awaited", at)
 
     cordoned: list[str] = []
     if not placement.nodes:
@@ -85,13 +93,29 @@ def evaluate_schedulable_gate(
             remedy="Waiting for a replacement node to become Ready",
             action=action,
         )
-    if fit is _Fit.NEEDS_UNCORDON:
+    is_unplanned = fit in (_Fit.NEEDS_UNCORDON, _Fit.NOWHERE)
+    blocks_fellows = bool(fellows) and placement.needs_uncordon
+    if not is_unplanned and not blocks_fellows:
+        return Gate(name, GateStatus.OK, evidence, at)
+
+    if blocks_fellows:
+        evidence = f"No other node fits {pod.name}, and {summarize_names(fellows)} cannot leave while it is Pending"
+    fits_own_node = not blocks_fellows and placement.is_known and _fits_after_uncordon(snapshot, pod)
+    if fits_own_node and accepts_pending:
+        return Gate(name, GateStatus.OK, f"No other node fits. Pending until {node} is uncordoned, as accepted", at)
+
+    if cordoned:
         action = Action(ActionKind.UNCORDON, cordoned[0], f"uncordon {cordoned[0]} so that {pod.name} can be scheduled")
-        return Gate.blocked_until(action, name, evidence, at)
-    if fit is _Fit.NOWHERE:
+    else:
         action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and leave it Pending until the uncordon")
-        return Gate.blocked_until(action, name, evidence, at)
-    return Gate(name, GateStatus.OK, evidence, at)
+    return replace(Gate.blocked_until(action, name, evidence, at), fits_own_node=fits_own_node)
+
+
+def _fits_after_uncordon(snapshot: ClusterSnapshot, pod: Pod) -> bool:
+    """Return whether the member could return to its node. A taint or a label may have changed since it came there."""
+    state = replace(build_drain_state(snapshot, pod.node), drained_node="", uncordoned=frozenset({pod.node}))
+    node = state.nodes.get(pod.node)
+    return node is not None and find_free_node(pod, (node,), state) is not None
 
 
 def _classify_fit(

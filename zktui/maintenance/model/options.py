@@ -17,6 +17,8 @@ from zktui.util.structs import replace
 
 ELECTIONS_CODE = "elections"
 """The acknowledgment code that accepts further elections without a pause. `--yes` implies it."""
+NO_LANDING_CODE = "no-landing"
+"""The code for a member that fits only on its own node. `--yes` acknowledges it, so that the run does not pause."""
 
 
 class HoldKind(enum.StrEnum):
@@ -130,7 +132,7 @@ class Options(Struct, frozen=True):
     grace_period: int | None = None
     """Seconds for each pod to terminate; None uses the pod's own."""
     timeout: float = 0.0
-    """Seconds that a pod may take to leave, a gate to open, or a pause without a terminal to end. 0 means no limit."""
+    """Seconds that each wait without a limit of its own may last. 0 means no limit."""
     delete_emptydir_data: bool = False
     ignore_daemonsets: bool = False
     force: bool = False
@@ -155,7 +157,7 @@ class Options(Struct, frozen=True):
     """
     hold: Hold = Hold()
     cordon_ahead: bool = True
-    """Cordon the later nodes in advance, if there is capacity elsewhere, so that no member moves to them."""
+    """Has no effect. Scripts and stored runs may still turn it off."""
     keep_node: bool = False
     """Set the autoscalers' annotations that protect a node from removal while this run has it cordoned."""
     probe: bool = True
@@ -312,8 +314,8 @@ OPTION_SPECS = (
     OptionSpec(
         "timeout",
         OptionKind.DURATION,
-        "fail if one eviction or pre-eviction check takes longer",
-        details="also limits a pause without a terminal; 0: no limit",
+        "fail if one eviction, check or other wait takes longer",
+        details="not holds, node checks or a pause at a terminal; 0: no limit",
         metavar="DURATION",
         from_kubectl=True,
     ),
@@ -357,7 +359,9 @@ OPTION_SPECS = (
         details="default: syncLimit x tickTime, and 30s of uptime before the leader",
         metavar="DURATION",
     ),
-    OptionSpec("cordon_ahead", OptionKind.SWITCH, "cordon later nodes early", details="a member may then move twice"),
+    OptionSpec(
+        "cordon_ahead", OptionKind.SWITCH, "cordon later nodes early", details="no longer needed: zktui never does"
+    ),
     OptionSpec("keep_node", OptionKind.SWITCH, "stop autoscalers from deleting a node that this run has cordoned"),
     OptionSpec(
         "acknowledged",

@@ -169,8 +169,6 @@ class NodePlan(Struct, frozen=True):
     members: tuple[PlannedMember, ...]
     others: tuple[PodDrainVerdict, ...]
     findings: tuple[Finding, ...] = ()
-    cordon_ahead: tuple[str, ...] = ()
-    """Nodes later in the plan that are cordoned right before this one, so that none of its members moves there."""
 
     @property
     def has_known_pods(self) -> bool:
@@ -183,7 +181,6 @@ class NodePlan(Struct, frozen=True):
 
 
 class PlanStepKind(enum.StrEnum):
-    CORDON_AHEAD = "cordon-ahead"
     CORDON = "cordon"
     EVICT = "evict"
     REJOIN = "return"
@@ -291,11 +288,6 @@ class Plan(Struct, frozen=True):
         return all(finding.code != "budgets-unknown" for finding in self.findings)
 
     @property
-    def cordon_ahead(self) -> tuple[str, ...]:
-        """The nodes that are cordoned before their own turn."""
-        return tuple(dict.fromkeys(name for node in self.nodes for name in node.cordon_ahead))
-
-    @property
     def unacknowledged(self) -> tuple[Finding, ...]:
         """The findings that must still be acknowledged before a run can start, one for each code."""
         by_code = {
@@ -386,6 +378,8 @@ class Gate(Struct, frozen=True):
     """Whether the gate cannot be overridden."""
     is_unread: bool = False
     """Whether it is closed because a read has failed."""
+    fits_own_node: bool = False
+    """Whether it is closed only because the member would wait for the uncordon, which the plan did not foresee."""
 
     @classmethod
     def blocked_until(cls, action: Action, name: GateName, evidence: str, at: float) -> Gate:

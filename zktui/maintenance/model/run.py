@@ -237,6 +237,12 @@ class NodeRun(Struct, frozen=True):
         return [pod for pod in self.pods if not pod.is_server and not pod.step.is_finished]
 
     @property
+    def last_other_deletion(self) -> float | None:
+        """When the latest pod other than a member was seen deleted. It may have been a DNS server."""
+        times = (pod.deleted_at for pod in self.pods if not pod.member and pod.deleted_at is not None)
+        return max(times, default=None)
+
+    @property
     def active_work(self) -> NodeWork | None:
         """The work that the run is performing or awaiting on this node now, if any."""
         is_active = self.step is NodeStep.HOLD and self.work is not None and self.work.outcome is None

@@ -1,7 +1,7 @@
 """Build a maintenance plan: the node order, each member's placement, and what the PDB allows at each step.
 
-The run is simulated on the review's snapshot. Empty nodes come first, so that members can move to nodes that are
-already done. Later nodes are cordoned ahead if there is capacity elsewhere. Nodes with a leader come last.
+The run is simulated on the review's snapshot. Nodes without members come first, so that members can move to nodes
+that are already done. Nodes with a leader come last.
 """
 
 from __future__ import annotations
@@ -13,10 +13,11 @@ from dataclasses import dataclass, field
 from zktui.core.advice import command_hints
 from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Node, Pod
-from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerRole
+from zktui.core.zookeeper.types import Ensemble, Member, ServerRole
+from zktui.maintenance.gates.down_ensembles import find_down_stop, is_ensemble_down, is_stopped_without_quorum
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
 from zktui.maintenance.gates.remediations import build_out_of_service_action
-from zktui.maintenance.model.options import HoldKind, Options
+from zktui.maintenance.model.options import NO_LANDING_CODE, HoldKind, Options
 from zktui.maintenance.model.plan import (
     DrainAction,
     Finding,
@@ -27,23 +28,23 @@ from zktui.maintenance.model.plan import (
     Plan,
     PlannedMember,
     PodDrainVerdict,
-    RemedyKind,
 )
 from zktui.maintenance.model.unknown_servers import UNKNOWN_SERVER_CODE
 from zktui.maintenance.planner.clients import assess_client_impact, check_sessions, find_shortest_session_timeout
 from zktui.maintenance.planner.failure_domains import check_crowding, check_zones
 from zktui.maintenance.planner.gate_forecast import find_closed_gate
 from zktui.maintenance.planner.members_first import explain_members_first
-from zktui.maintenance.planner.node_order import NodeOrder, count_elections, describe_order_reason, order_nodes
+from zktui.maintenance.planner.node_order import count_elections, describe_order_reason, order_nodes
 from zktui.maintenance.planner.pdb_deadlock import find_deadlocks, find_preemptions
 from zktui.maintenance.planner.preflight import (
     check_autoscalers,
     check_ensemble,
+    check_lease,
     check_member,
     check_member_data,
     check_permissions,
 )
-from zktui.maintenance.planner.simulation import NodeVisit, SimulatedMove, Simulation
+from zktui.maintenance.planner.simulation import SimulatedMove, Simulation
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.maintenance.snapshot.drain_filters import KEEPER_CODE, DrainSelection, classify_pods
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
@@ -52,6 +53,7 @@ from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.util.structs import replace
 from zktui.util.text import format_count, join_names, summarize_names
 
+TWO_WAITING_CODE = "two-waiting"
 _ADD_NODE_REMEDY = "add a node, or uncordon one that is not in this plan"
 _MAX_COUNTED_SAVINGS = 10
 """In the worst case, the members move at every node. Simulating all of that would take quadratic time."""
@@ -80,10 +82,10 @@ def build_plan(
     findings = list(_check_request(requested, options))
     if not plan_ensembles:
         findings.append(_describe_no_ensemble(snapshot, selections))
-    findings += _check_cluster(snapshot, plan_ensembles, affected_keys, options)
+    findings += _check_cluster(snapshot, plan_ensembles, selections, options)
 
     order = order_nodes(snapshot, requested, plan_ensembles)
-    simulation = _find_best_simulation(snapshot, plan_ensembles, options, selections, order)
+    simulation = Simulation(snapshot, plan_ensembles, options, selections, order=order.names).run()
     builder = _NodePlanBuilder(
         snapshot=snapshot,
         options=options,
@@ -102,11 +104,12 @@ def build_plan(
     session_timeouts: list[float] = []
     for ensemble in plan_ensembles:
         pods = [pod for pod in snapshot.get_member_pods(ensemble) if pod.uid in moved_uids]
-        if pods:
+        if pods and not is_ensemble_down(snapshot, ensemble):
             moved_pods += pods
             findings += check_sessions(snapshot, ensemble, assess_client_impact(pods, options))
             session_timeouts.append(find_shortest_session_timeout(snapshot, ensemble).seconds)
 
+    moves_once = all(move.is_final for move in simulation.moves)
     plan = Plan(
         ensembles=tuple(ensemble.key for ensemble in plan_ensembles),
         nodes=nodes,
@@ -115,7 +118,7 @@ def build_plan(
         timestamp=timestamp,
         evictions=len(simulation.evicted),
         elections=count_elections(snapshot, plan_ensembles, simulation.evicted),
-        order_reasons=tuple(map(describe_order_reason, order.reasons)),
+        order_reasons=tuple(describe_order_reason(reason, moves_once=moves_once) for reason in order.reasons),
         steps=tuple(simulation.steps),
         savings=_describe_savings(simulation, requested),
         client_impact=assess_client_impact(moved_pods, options) if moved_pods else None,
@@ -143,13 +146,19 @@ def _check_request(names: Sequence[str], options: Options) -> Iterable[Finding]:
 
 
 def _check_cluster(
-    snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], affected: set[EnsembleKey], options: Options
+    snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], selections: dict[str, DrainSelection], options: Options
 ) -> Iterable[Finding]:
     yield from check_permissions(snapshot)
     if snapshot.nodes.value is None:
         yield Finding(FindingLevel.STOP, snapshot.nodes.reason, code="nodes-unknown")
+    members = [pod for selection in selections.values() for _, pod, _ in selection.members]
     for ensemble in ensembles:
-        yield from check_ensemble(snapshot, ensemble, options, has_moves=ensemble.key in affected)
+        leaving = [pod for pod in members if ensemble.owns(pod)]
+        if stop := find_down_stop(snapshot, ensemble, leaving, options.acknowledged):
+            yield stop
+            yield from check_lease(snapshot, ensemble.namespace)
+        else:
+            yield from check_ensemble(snapshot, ensemble, options, has_moves=bool(leaving))
     yield from check_autoscalers(snapshot, ensembles, options)
 
 
@@ -177,32 +186,6 @@ def _describe_no_ensemble(snapshot: ClusterSnapshot, selections: dict[str, Drain
     text = "No ZooKeeper ensemble was found, so there is no quorum to protect"
     drain = command_hints.format_kubectl("drain", *selections)
     return Finding(FindingLevel.STOP, text, drain, code="no-ensemble", command=drain)
-
-
-def _find_best_simulation(
-    snapshot: ClusterSnapshot,
-    ensembles: Sequence[Ensemble],
-    options: Options,
-    selections: dict[str, DrainSelection],
-    order: NodeOrder,
-) -> Simulation:
-    """Simulate the run, cordoning nodes ahead to avoid repeat moves as long as that adds to none of its costs."""
-    best = Simulation(snapshot, ensembles, options, selections, order=order.names).run()
-    if not options.cordon_ahead or not best.risky_nodes:
-        return best
-
-    baseline = best
-    # Try all risky nodes at once, and then one by one.
-    candidate_sets = [best.risky_nodes]
-    candidate_sets += [frozenset({name}) for name in order.names if name in best.risky_nodes]
-    for added in candidate_sets:
-        ahead = best.cordon_ahead | added
-        trial = Simulation(snapshot, ensembles, options, selections, order=order.names, cordon_ahead=ahead).run()
-        if all(cost <= limit for cost, limit in zip(trial.costs, baseline.costs, strict=True)):
-            best = trial
-            if ahead >= baseline.risky_nodes:
-                break
-    return best
 
 
 def _describe_savings(simulation: Simulation, requested: Sequence[str]) -> str:
@@ -260,9 +243,8 @@ class _NodePlanBuilder:
         selection = self.selections[name]
         findings = (
             *self._check_node(name, node, others),
-            *_explain_cordon_ahead(visit),
-            *self._check_multiple_pending(name, members),
-            *find_deadlocks(self.snapshot, drained, selection, self.options),
+            *self._check_multiple_pending(name, visit.moves),
+            *find_deadlocks(self.snapshot, drained, visit.scheduling.drain(name), selection, self.options),
             *find_preemptions(drained, selection, self.snapshot.list_member_pods(self.ensembles)),
         )
 
@@ -273,7 +255,6 @@ class _NodePlanBuilder:
             members=members,
             others=others,
             findings=findings,
-            cordon_ahead=visit.cordoned_ahead,
         )
         return replace(plan, findings=(*findings, *explain_members_first(self.snapshot, plan, self.options)))
 
@@ -313,11 +294,13 @@ class _NodePlanBuilder:
 
         verdict = next((verdict for _, other, verdict in self.selections[name].members if other.uid == pod.uid), None)
         findings = list(verdict.findings) if verdict is not None else []
-        findings += check_member(self.snapshot, ensemble, member, self.options)
-        findings += check_member_data(
-            self.snapshot, ensemble, pod, self.options, leaves_node=not move.placement.needs_uncordon
-        )
-        findings += self._check_placement(name, move)
+        is_stopped = is_stopped_without_quorum(self.snapshot, ensemble, pod)
+        if not is_stopped:
+            findings += check_member(self.snapshot, ensemble, member, self.options)
+        may_leave = move.is_displaced or not move.placement.needs_uncordon
+        findings += check_member_data(self.snapshot, ensemble, pod, self.options, leaves_node=may_leave)
+        if not is_stopped:
+            findings += self._check_placement(name, move)
 
         sessions = self.snapshot.sessions.get(pod.uid)
         detail = report.detail
@@ -362,7 +345,7 @@ class _NodePlanBuilder:
         pod = move.member.pod.name
         later_nodes = summarize_names(move.risky_nodes, limit=2)
         if placement.needs_uncordon:
-            yield self._explain_pending(name, pod, placement)
+            yield self._explain_pending(name, move)
             return
 
         if placement.caveat:
@@ -373,44 +356,54 @@ class _NodePlanBuilder:
             yield Finding(FindingLevel.WARN, text, _ADD_NODE_REMEDY, code="moves-twice")
         elif move.risky_nodes:
             text = f"{pod} may be evicted again. It can be scheduled on a node that is drained later: {later_nodes}"
-            remedy = _ADD_NODE_REMEDY if self.options.cordon_ahead else "omit --no-cordon-ahead"
-            yield Finding(FindingLevel.WARN, text, remedy, code="may-move-twice")
+            yield Finding(FindingLevel.INFO, text, code="may-move-twice")
 
-    def _explain_pending(self, name: str, pod: str, placement: Placement) -> Finding:
+    def _explain_pending(self, name: str, move: SimulatedMove) -> Finding:
         """Return the warning about a member that no other node is known to fit."""
+        pod = move.member.pod.name
+        placement = move.placement
         node = "a node" if self._stays_cordoned(name) else name
         outlook = f"be down (Pending) until {node} is uncordoned"
         if placement.caveat:
             text = f"{pod} may {outlook}. Its placement is unknown: {placement.caveat}"
             remedy = "plan again when that can be read"
+        elif move.is_displaced:
+            text = f"{pod} may {outlook}. Other pods leave first, and are likely to take its room"
+            remedy = "free capacity on another node, or keep the hold short"
         elif placement.pinned:
             text = f"{pod} will {outlook}. Its volume is bound to {name}"
             remedy = "keep the hold short"
         else:
             text = f"{pod} will {outlook}. No other node fits it"
             remedy = "add or uncordon a node that fits the pod"
-        return Finding(FindingLevel.WARN, text, remedy, code="no-landing")
+        return Finding(FindingLevel.WARN, text, remedy, code=NO_LANDING_CODE)
 
-    def _check_multiple_pending(self, name: str, members: tuple[PlannedMember, ...]) -> tuple[Finding, ...]:
+    def _check_multiple_pending(self, name: str, moves: Sequence[SimulatedMove]) -> Iterable[Finding]:
         """Report ensembles with several members that must wait for this node's uncordon.
 
         While the first one waits, the "settled" gate blocks the eviction of the others.
         """
-        findings: list[Finding] = []
         for ensemble in self.ensembles:
-            ensemble_members = (member for member in members if member.ensemble == ensemble.key)
-            pending = [
-                member for member in ensemble_members if member.placement.rejections and member.placement.needs_uncordon
-            ]
-            if len(pending) > 1:
-                pods = join_names(member.pod.name for member in pending)
-                text = f"Draining {name} would leave {pods} down together. No other node fits them"
-                if not all(member.placement.is_known for member in pending):
-                    text = f"Draining {name} could leave {pods} down together. Their placement is unknown"
-                findings.append(
-                    Finding(FindingLevel.STOP, text, "add or uncordon a node that fits", code="two-waiting")
-                )
-        return tuple(findings)
+            own_moves = (move for move in moves if move.ensemble.key == ensemble.key)
+            pending = [move for move in own_moves if move.placement.rejections and move.placement.needs_uncordon]
+            if len(pending) > 1 and not is_ensemble_down(self.snapshot, ensemble):
+                yield _explain_multiple_pending(name, pending, self.options)
+
+
+def _explain_multiple_pending(name: str, pending: Sequence[SimulatedMove], options: Options) -> Finding:
+    pods = join_names(move.member.pod.name for move in pending)
+    remedy = "add or uncordon a node that fits"
+    if sum(not move.is_displaced for move in pending) <= 1:
+        text = f"{pods} may fit only on {name} once other pods have moved. The run would then wait for room"
+        return Finding(FindingLevel.WARN, text, remedy, TWO_WAITING_CODE)
+
+    text = f"Draining {name} would leave {pods} down together. No other node fits them"
+    if not all(move.placement.is_known for move in pending):
+        text = f"Draining {name} could leave {pods} down together. Their placement is unknown"
+    if TWO_WAITING_CODE in options.acknowledged:
+        return Finding(FindingLevel.WARN, text, remedy, TWO_WAITING_CODE, needs_acknowledgment=True)
+    remedy += f"; or --acknowledge {TWO_WAITING_CODE} to start and wait for room"
+    return Finding(FindingLevel.STOP, text, remedy, TWO_WAITING_CODE, needs_acknowledgment=True)
 
 
 def _explain_missing_node(name: str, observation: Observation[Node] | None) -> Finding:
@@ -423,12 +416,3 @@ def _explain_missing_node(name: str, observation: Observation[Node] | None) -> F
         reason = observation.reason if observation is not None else f"Node {name} was not read"
         command = ""
     return Finding(FindingLevel.STOP, reason, remedy=command, code=code, command=command)
-
-
-def _explain_cordon_ahead(visit: NodeVisit) -> Iterable[Finding]:
-    if visit.cordoned_ahead:
-        pods = join_names(move.member.pod.name for move in visit.moves)
-        nodes = summarize_names(visit.cordoned_ahead, limit=2)
-        text = f"Cordoned ahead to avoid a second eviction of {pods}: {nodes}"
-        remedy = "use --no-cordon-ahead to prevent this"
-        yield Finding(FindingLevel.INFO, text, remedy, code="cordon-ahead", remedy_kind=RemedyKind.OPTION)

@@ -80,8 +80,8 @@ def check_crowding(simulation: Simulation) -> Iterator[Finding]:
         elif crowded := next((move.crowded[0] for move in reversed(moves) if move.crowded), None):
             when = "after" if moves[-1].crowded else "during"
             text = (
-                f"{len(crowded.pods)} of {crowded.voters} voters of {name} will be on the same node {when} the run. "
-                "Losing that node would then lose quorum"
+                f"{len(crowded.pods)} of {crowded.voters} voters of {name} are expected on the same node {when} the "
+                "run. Losing that node would then lose quorum"
             )
             remedy = "add a spare node first"
             if moves[-1].crowded:
@@ -174,7 +174,6 @@ def _concentrate(base: Simulation, voters: _Voters, zones: Mapping[str, str], zo
         base.options,
         base.selections,
         order=base.order,
-        cordon_ahead=base.cordon_ahead,
         is_preferred=is_preferred,
     ).run()
 

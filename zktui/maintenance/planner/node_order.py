@@ -65,7 +65,7 @@ class _NodeMembers(Struct, frozen=True):
 
 
 def order_nodes(snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequence[Ensemble]) -> NodeOrder:
-    """Put empty nodes first, so that members move only once, and order the rest for the fewest elections.
+    """Put the nodes without members first, and order the rest for the fewest elections.
 
     Ties go to the order that takes nodes without a leader first, by name. The exception is a leader whose voter view
     blocks the removal of all others: its node comes before theirs, at the cost of an election.
@@ -124,14 +124,16 @@ def _iter_reasons(empty: Sequence[_NodeMembers], occupied: Sequence[_NodeMembers
         yield OrderReason(OrderRule.LEADERS_LAST, leaders=[leader for node in occupied for leader in node.leaders])
 
 
-def describe_order_reason(reason: OrderReason) -> str:
+def describe_order_reason(reason: OrderReason, *, moves_once: bool) -> str:
+    """`moves_once` is whether no member can be scheduled on a node that is drained later."""
+    benefit = "each member moves only once" if moves_once else "members that move there can stay"
     nodes = summarize_names(reason.nodes, limit=2)
     leaders = ", ".join(reason.leaders)
     match reason.rule:
         case OrderRule.EMPTY_FIRST if len(reason.nodes) == 1:
-            return f"{nodes} first: it is empty, so each member moves only once"
+            return f"{nodes} first: it has no member, so {benefit}"
         case OrderRule.EMPTY_FIRST:
-            return f"{len(reason.nodes)} nodes without members first, so each member moves only once"
+            return f"{len(reason.nodes)} nodes without members first, so {benefit}"
         case OrderRule.DOWN_FIRST:
             return f"{nodes} before other members' nodes: a member there is already down"
         case OrderRule.UNKNOWN_FIRST:

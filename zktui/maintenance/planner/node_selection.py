@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from zktui.core.advice import command_hints
 from zktui.core.cache.store import natural_sort_key
@@ -12,11 +12,14 @@ from zktui.core.kube.labels import parse_selector
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import NoNodesError
+from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_ensemble_pods, read_snapshot
 from zktui.maintenance.snapshot.placement import find_placement, find_unfit_nodes
-from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
+from zktui.maintenance.snapshot.scheduling_state import build_drain_state
 from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.util.structs import replace
+from zktui.util.text import summarize_names
 
 
 async def select_nodes(
@@ -48,6 +51,16 @@ async def select_nodes(
     return tuple(sorted(names, key=natural_sort_key))
 
 
+def explain_added_nodes(plan: Plan, added: Collection[str]) -> Plan:
+    """Say why the plan has nodes without a member that were `added` as nodes of the ensemble."""
+    spares = [node.name for node in plan.nodes if node.name in added and node.has_known_pods and not node.members]
+    if not spares:
+        return plan
+    verb = "was" if len(spares) == 1 else "were"
+    reason = f"{summarize_names(spares)} {verb} added: a member can move to no other spare node"
+    return replace(plan, order_reasons=(reason, *plan.order_reasons))
+
+
 def _find_forced_destinations(
     snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble], member_nodes: frozenset[str]
 ) -> set[str]:
@@ -65,7 +78,7 @@ def _find_forced_destinations(
 
 
 def _find_sole_destination(pod: Pod, snapshot: ClusterSnapshot, member_nodes: frozenset[str]) -> set[str]:
-    state = build_scheduling_state(snapshot, drained=pod.node)
+    state = build_drain_state(snapshot, pod.node)
     others = state.nodes.keys() - find_unfit_nodes(pod, state) - member_nodes
     if len(others) != 1:
         return set()

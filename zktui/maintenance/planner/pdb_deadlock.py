@@ -17,12 +17,20 @@ from zktui.util.text import format_count, summarize_names
 
 DEADLOCK_CODE = "pdb-deadlock"
 PREEMPTION_CODE = "preempts-member"
+ROOK_OSD_APP = "rook-ceph-osd"
 
 
 def find_deadlocks(
-    snapshot: ClusterSnapshot, state: SchedulingState, selection: DrainSelection, options: Options
+    snapshot: ClusterSnapshot,
+    state: SchedulingState,
+    forecast: SchedulingState,
+    selection: DrainSelection,
+    options: Options,
 ) -> Iterator[Finding]:
-    """Report each PDB that would block the drain of `state.drained_node` after some of its pods are already down."""
+    """Report each PDB that would block the drain of `state.drained_node` after some of its pods are already down.
+
+    The pods must lack room both now and in the `forecast` for the node's turn, when earlier nodes have been emptied.
+    """
     others = [pod for pod, verdict in selection.others if verdict.action is DrainAction.EVICT]
     others.sort(key=lambda pod: pod.key)
     members = [pod for _, pod, verdict in selection.members if verdict.action is DrainAction.EVICT]
@@ -34,10 +42,14 @@ def find_deadlocks(
             if len(covered) <= limit or covered[0] in members:
                 continue
             stuck = _find_stuck(covered, state)
-            # The drain blocks if the stuck pods use up the PDB before the last covered pod is evicted.
-            if sum(pod is not covered[-1] for pod in stuck) >= limit:
+            if _blocks_drain(covered, stuck, limit) and _blocks_drain(covered, _find_stuck(covered, forecast), limit):
                 is_certain = _is_fully_read(covered, state)
                 yield _build_finding(budget, state.drained_node, stuck, limit, options, is_certain=is_certain)
+
+
+def _blocks_drain(covered: Sequence[Pod], stuck: Sequence[Pod], limit: int) -> bool:
+    """Return whether the stuck pods use up the PDB before the last covered pod is evicted."""
+    return sum(pod is not covered[-1] for pod in stuck) >= limit
 
 
 def find_preemptions(state: SchedulingState, selection: DrainSelection, members: Sequence[Pod]) -> Iterator[Finding]:
@@ -73,8 +85,12 @@ def _is_counted(pod: Pod, budget: DisruptionBudget) -> bool:
 
 def _find_stuck(pods: Sequence[Pod], state: SchedulingState) -> list[Pod]:
     """Return the pods that cannot run elsewhere. Each pod that can uses capacity on its new node."""
+    for pod in pods:  # The PDB makes them leave in turn, and the scheduler counts those that are still there.
+        state = state.move(pod, state.drained_node)
+
     stuck: list[Pod] = []
     for pod in pods:
+        state = state.remove(state.drained_node, (pod,))
         if pod.owner is not None and (node := find_first_node(pod, state)):
             state = state.move(pod, node)
         else:
@@ -95,11 +111,16 @@ def _build_finding(
     name = f"{budget.namespace}/{budget.name}"
     code = f"{DEADLOCK_CODE}:{name}"
     if not is_certain:
-        text = f"Draining {node} may deadlock. {names} may not fit on another node, and PDB {name} allows {allows}"
+        text = f"The run may wait at {node}. {names} may not fit on another node, and PDB {name} allows {allows}"
         return Finding(FindingLevel.WARN, text, "check that these pods fit on another node", code)
 
-    text = f"Draining {node} would deadlock. {names} cannot run on another node, and PDB {name} allows only {allows}"
+    cause = f"{names} cannot run on another node, and PDB {name} allows only {allows}"
+    if all(pod.labels.get("app") == ROOK_OSD_APP for pod in stuck):
+        text = f"{cause}. The run waits at {node} until Rook replaces that PDB, as it does during a drain"
+        return Finding(FindingLevel.WARN, text, "check that Ceph is healthy", code)
+
+    text = f"The run would wait at {node} unless an operator changes the PDB. {cause}. That PDB may protect storage"
     if code in options.acknowledged:
         return Finding(FindingLevel.WARN, text, code=code, needs_acknowledgment=True)
-    remedy = f"free capacity on another node, or relax the PDB; or --acknowledge {code}"
+    remedy = f"free capacity on another node, or ask the PDB's owner; or --acknowledge {code}"
     return Finding.to_acknowledge(FindingLevel.STOP, text, remedy, code)

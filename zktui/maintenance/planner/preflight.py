@@ -48,7 +48,7 @@ def check_ensemble(
     yield from _check_anti_affinity(pods, name)
     yield from _check_lost_volumes(snapshot, pods)
     yield from _check_disruptions(snapshot, ensemble, name)
-    yield from _check_lease(snapshot, ensemble.namespace)
+    yield from check_lease(snapshot, ensemble.namespace)
 
 
 def _check_anti_affinity(pods: Sequence[Pod], name: str) -> Iterator[Finding]:
@@ -80,7 +80,7 @@ def _check_disruptions(snapshot: ClusterSnapshot, ensemble: Ensemble, name: str)
             yield Finding(FindingLevel.INFO, f"{name}: {reason.text}", code=reason.code)
 
 
-def _check_lease(snapshot: ClusterSnapshot, namespace: str) -> Iterator[Finding]:
+def check_lease(snapshot: ClusterSnapshot, namespace: str) -> Iterator[Finding]:
     lease = snapshot.leases.get(namespace)
     if lease is None:
         return

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -18,11 +17,17 @@ from zktui.core.zookeeper.quorum_verifier import compute_margin, min_quorum_size
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerMode, ServerRole, VoterView
 from zktui.maintenance.model.options import HoldKind, Options
 from zktui.maintenance.model.plan import DrainAction, Placement, PlanStep, PlanStepKind
+from zktui.maintenance.planner.other_pods import place_other_pods
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection
-from zktui.maintenance.snapshot.placement import find_placement
+from zktui.maintenance.snapshot.placement import find_placement, find_unfit_nodes
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
 from zktui.util.structs import replace
+
+LOOKAHEAD_NODES = 4
+"""A node's other pods are placed if it, or one of this many nodes after it, has a member. Earlier moves even out."""
+MAX_KNOWN_PODS = 10_000
+"""With more pods than this, only members are placed, because each pod with an affinity rule scans all the others."""
 
 
 class SimulatedMove(Struct, frozen=True):
@@ -31,7 +36,6 @@ class SimulatedMove(Struct, frozen=True):
     ensemble: Ensemble
     member: Member
     placement: Placement
-    """The member's placement, without the nodes that are cordoned ahead."""
     risky_nodes: tuple[str, ...]
     """The feasible nodes that are still to be drained."""
     disruptions_allowed: int | None
@@ -40,24 +44,18 @@ class SimulatedMove(Struct, frozen=True):
     """The node on which the simulation schedules the replacement pod."""
     crowded: tuple[CrowdedNode, ...] = ()
     """The ensemble's crowded nodes after the move."""
-
-
-class SimulationCosts(NamedTuple):
-    evictions: int
-    pending_pods: int
-    """The number of pods that stay Pending until an uncordon."""
-    crowding_moves: int
-    """The number of moves that leave a crowded node."""
+    is_displaced: bool = False
+    """Whether the member fits on no other node only because other evicted pods are expected to take the room."""
+    is_final: bool = False
+    """Whether scheduling rules keep the member off every later node, whatever room those have."""
 
 
 class NodeVisit(Struct, frozen=True):
     """The simulated maintenance of one node."""
 
+    scheduling: SchedulingState
+    """Where the pods are before the node's cordon."""
     moves: tuple[SimulatedMove, ...] = ()
-    cordoned_ahead: tuple[str, ...] = ()
-    """The nodes that are cordoned ahead just before this one."""
-    risky_nodes: frozenset[str] = frozenset()
-    """The nodes still to be drained that could take its members, although there is capacity elsewhere."""
 
 
 @dataclass(slots=True)
@@ -73,7 +71,6 @@ class Simulation:
     options: Options
     selections: Mapping[str, DrainSelection]
     order: Sequence[str]
-    cordon_ahead: frozenset[str] = frozenset()
     worst_case: bool = False
     is_preferred: Callable[[Pod, str], bool] = lambda _pod, _node: True  # a field, not a method
     """Whether the scheduler favors a node for a pod. This takes precedence over `worst_case`."""
@@ -84,13 +81,14 @@ class Simulation:
     _current_nodes: dict[str, str] = field(default_factory=dict[str, str])
     """The node of each moved member's successor, by the original pod's UID."""
     _done_nodes: set[str] = field(default_factory=set[str])
-    _cordoned: set[str] = field(default_factory=set[str])
-    """The nodes that the run has cordoned ahead at this point of the simulation."""
     _disruptions_allowed: dict[str, int] = field(default_factory=dict[str, int])
     """The simulated disruptionsAllowed, by PDB UID."""
     _serving: dict[EnsembleKey, set[str]] = field(default_factory=dict[EnsembleKey, set[str]])
 
     _scheduling: SchedulingState = field(init=False)
+    """Where the pods are at this point of the simulation."""
+    _moved_others: set[str] = field(default_factory=set[str])
+    """The UIDs of the other pods that have been evicted so far."""
 
     def run(self, max_evictions: float = math.inf) -> Simulation:
         """Visit the nodes in order, and stop early once that many members have been evicted."""
@@ -106,25 +104,13 @@ class Simulation:
                 break
             observation = self.snapshot.target_nodes.get(name)
             is_known = observation is not None and observation.value is not None
-            self.visits[name] = self._visit_node(name) if is_known else NodeVisit()
+            self.visits[name] = self._visit_node(name) if is_known else NodeVisit(self._scheduling)
             self._done_nodes.add(name)
         return self
 
     @property
     def moves(self) -> list[SimulatedMove]:
         return [move for visit in self.visits.values() for move in visit.moves]
-
-    @property
-    def costs(self) -> SimulationCosts:
-        return SimulationCosts(
-            evictions=len(self.evicted),
-            pending_pods=sum(move.placement.needs_uncordon for move in self.moves),
-            crowding_moves=sum(bool(move.crowded) for move in self.moves),
-        )
-
-    @property
-    def risky_nodes(self) -> frozenset[str]:
-        return frozenset(name for visit in self.visits.values() for name in visit.risky_nodes)
 
     def _list_voters(self, ensemble: Ensemble) -> tuple[Member, ...]:
         members = self.snapshot.list_members(ensemble)
@@ -133,34 +119,61 @@ class Simulation:
         )
 
     def _visit_node(self, name: str) -> NodeVisit:
-        members = self._list_members_to_evict(name)
-        risky = {node for _, member in members for node in self._find_risky_nodes(name, member.pod)}
-        ahead = tuple(sorted((risky & self.cordon_ahead) - self._cordoned, key=self.order.index))
-        for node in ahead:
-            self._add_node_step(node, PlanStepKind.CORDON_AHEAD)
-        self._cordoned.update(ahead)
-
+        before = self._scheduling
         target = self.snapshot.target_nodes[name].value
         was_cordoned = target is not None and target.unschedulable
-        if not was_cordoned and name not in self._cordoned:
+        if not was_cordoned:
             self._add_node_step(name, PlanStepKind.CORDON)
+        self._scheduling = replace(before, drained_node=name)
 
         self._evict_other_pods(name)
-        moves = tuple(self._move_member(name, ensemble, member) for ensemble, member in members)
+        pending = self._move_other_pods(name)
+        moves = tuple(self._move_members(name))
+        waiting = [move for move in moves if move.placement.needs_uncordon]
 
         stays_cordoned = name == self.order[-1] and self.options.hold.kind is HoldKind.LEAVE
         self._add_node_step(name, PlanStepKind.HOLD)
         if not stays_cordoned:
             if not was_cordoned:
                 self._add_node_step(name, PlanStepKind.UNCORDON)
-            for move in moves:
-                if move.placement.needs_uncordon:
-                    self._rejoin(move.ensemble, move.member, name)
-        self._cordoned.discard(name)
-        return NodeVisit(moves, ahead, frozenset(risky))
+            for move in waiting:
+                self._rejoin(move.ensemble, move.member, name)
+
+        for pod in (*pending, *(move.member.pod for move in waiting)):
+            self._scheduling = self._scheduling.move(pod, name)
+        return NodeVisit(before, moves)
+
+    def _move_other_pods(self, name: str) -> list[Pod]:
+        """Move the node's other pods, including those from earlier nodes. Return those that wait for the uncordon."""
+        if not self._can_affect_members(name):
+            return []
+        others = self.selections[name].others
+        self._moved_others.update(pod.uid for pod, verdict in others if verdict.action is not DrainAction.SKIP)
+        leaving = [pod for pod in self._scheduling.pods_by_node.get(name, ()) if pod.uid in self._moved_others]
+        leaving.sort(key=lambda pod: pod.key)
+
+        self._scheduling = self._scheduling.remove(name, leaving)
+        if sum(map(len, self._scheduling.pods_by_node.values())) > MAX_KNOWN_PODS:
+            return leaving
+        self._scheduling, pending = place_other_pods(leaving, self._scheduling)
+        return pending
+
+    def _can_affect_members(self, name: str) -> bool:
+        position = self.order.index(name)
+        upcoming = self.order[position : position + LOOKAHEAD_NODES + 1]
+        members = self.snapshot.list_member_pods(self.ensembles)
+        return any(self._current_nodes.get(pod.uid, pod.node) in upcoming for pod in members)
+
+    def _move_members(self, name: str) -> Iterator[SimulatedMove]:
+        """Move the node's members one at a time. Each move can change where the others fit."""
+        members = self._list_members_to_evict(name)
+        while members:
+            members.sort(key=lambda item: self._eviction_order_key(item[1]))
+            ensemble, member = members.pop(0)
+            yield self._move_member(name, ensemble, member)
 
     def _list_members_to_evict(self, name: str) -> list[tuple[Ensemble, Member]]:
-        """Return the members to evict from the node at this point of the simulation, in eviction order."""
+        """Return the members to evict from the node at this point of the simulation."""
         verdicts = {pod.uid: verdict for _, pod, verdict in self.selections[name].members}
         members: list[tuple[Ensemble, Member]] = []
         for ensemble in self.ensembles:
@@ -170,50 +183,30 @@ class Simulation:
                     continue
                 if self._current_nodes.get(member.pod.uid, member.pod.node) == name and not member.pod.is_finished:
                     members.append((ensemble, member))
-        members.sort(key=lambda item: self._eviction_order_key(name, item[1]))
         return members
 
-    def _eviction_order_key(self, name: str, member: Member) -> tuple[bool, bool, bool, str]:
+    def _eviction_order_key(self, member: Member) -> tuple[bool, bool, bool, str]:
         """Sort a node's members: schedulable ones first, the leader last, and observers before voters."""
         voter = member.server is None or member.server.role is ServerRole.PARTICIPANT
         return (
-            self._find_placement(name, member.pod).needs_uncordon,
+            find_placement(member.pod, self._scheduling).needs_uncordon,
             member.role is ServerMode.LEADER,
             voter,
             member.pod.name,
         )
 
-    def _build_state(self, name: str) -> SchedulingState:
-        """Return the scheduling state during this node's drain, after the moves so far."""
-        state = self._scheduling
-        for pod in self.snapshot.list_member_pods(self.ensembles):
-            if pod.uid in self._current_nodes:
-                state = state.move(pod, self._current_nodes[pod.uid])
-
-        ahead = self.cordon_ahead - self._done_nodes - {name}
-        nodes = dict(state.nodes)
-        for cordoned in ahead & nodes.keys():
-            nodes[cordoned] = replace(nodes[cordoned], unschedulable=True)
-        return replace(state, nodes=nodes).drain(name)
-
-    def _find_placement(self, name: str, pod: Pod) -> Placement:
-        return find_placement(pod, self._build_state(name))
-
     def _get_later_nodes(self, name: str) -> set[str]:
         return set(self.order) - self._done_nodes - {name}
 
-    def _find_risky_nodes(self, name: str, pod: Pod) -> set[str]:
-        """Return the later nodes that could take the pod although others have capacity, ignoring cordons ahead."""
-        state = self._build_state(name)
-        feasible = find_placement(pod, replace(state, nodes=self._scheduling.nodes)).nodes
-        risky = self._get_later_nodes(name) & set(feasible)
-        return risky if set(feasible) - risky else set()
-
     def _move_member(self, name: str, ensemble: Ensemble, member: Member) -> SimulatedMove:
         pod = member.pod
-        placement = self._find_placement(name, pod)
+        self._scheduling = self._scheduling.remove(name, (pod,))
+        placement = find_placement(pod, self._scheduling)
         later = self._get_later_nodes(name)
         risky = tuple(node for node in placement.nodes if node in later)
+        is_displaced = placement.needs_uncordon and self._fits_without_moved_pods(pod)
+        # What a topology spread allows depends on the scheduler's earlier choices.
+        is_final = not later or (not pod.spec.spread and later <= find_unfit_nodes(pod, self._scheduling))
         before = self._evict(name, pod, ensemble)
         self.evicted.append(pod.uid)
 
@@ -225,6 +218,7 @@ class Simulation:
         self._current_nodes[pod.uid] = target
 
         if not placement.needs_uncordon:
+            self._scheduling = self._scheduling.move(pod, target)
             self._rejoin(ensemble, member, target)
         crowded = find_crowded_nodes(members, self.snapshot.get_config(ensemble), self._current_nodes)
         return SimulatedMove(
@@ -235,7 +229,16 @@ class Simulation:
             disruptions_allowed=before,
             target=target,
             crowded=crowded,
+            is_displaced=is_displaced,
+            is_final=is_final,
         )
+
+    def _fits_without_moved_pods(self, pod: Pod) -> bool:
+        state = self._scheduling
+        for node, pods in self._scheduling.pods_by_node.items():
+            if moved := [other for other in pods if other.uid in self._moved_others]:
+                state = state.remove(node, moved)
+        return not find_placement(pod, state).needs_uncordon
 
     # -- the effect of each step on the PDB and the quorum --
 

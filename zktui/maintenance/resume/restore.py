@@ -136,7 +136,6 @@ def _restore_cordon_state(record: LeaseRecord, run: Run, snapshot: ClusterSnapsh
     return CordonState(
         unconfirmed=frozenset(unconfirmed),
         assumed=assumed,
-        ahead_done=frozenset(node.name for node in run.nodes if node.step is NodeStep.PENDING and node.cordoned_by_us),
         accepted_uncordon=run.node.name if run.node is not None and not run.node.cordoned_by_us else "",
     )
 

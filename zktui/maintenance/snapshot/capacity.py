@@ -15,7 +15,15 @@ from msgspec import Struct
 
 from zktui.core.interfaces import KubeClient
 from zktui.core.kube.objects import Pod
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, PodQuery, Pods, to_observation
+from zktui.maintenance.snapshot.cluster_snapshot import (
+    ClusterSnapshot,
+    Observation,
+    PodQuery,
+    Pods,
+    gather_by_key,
+    observe,
+    to_observation,
+)
 from zktui.maintenance.snapshot.node_filters import get_csi_volumes
 from zktui.maintenance.snapshot.placement import find_placement, iter_candidate_nodes
 from zktui.maintenance.snapshot.pod_affinity import list_required_queries
@@ -60,10 +68,24 @@ async def read_capacity(search: CapacitySearch, snapshot: ClusterSnapshot) -> Cl
     return snapshot
 
 
+async def read_remaining_nodes(cluster: KubeClient, snapshot: ClusterSnapshot) -> ClusterSnapshot:
+    """Add the pods of all unread nodes, if one batch covers them. They show where the other evicted pods will go."""
+    unread = [node.name for node in snapshot.nodes.value or () if node.name not in snapshot.pods_by_node]
+    if len(unread) > NODE_BATCH_SIZE:
+        return snapshot
+    reads = await gather_by_key({name: observe(cluster.list_pods_on_node(name), f"pods on {name}") for name in unread})
+    known = {name: pods for name, pods in reads.items() if pods.value is not None}
+    return replace(snapshot, pods_by_node={**snapshot.pods_by_node, **known})
+
+
 def _iter_drains(search: CapacitySearch, snapshot: ClusterSnapshot) -> Iterator[tuple[Sequence[Pod], SchedulingState]]:
-    """Yield the pods that leave each node, and the state in which they are scheduled."""
+    """Yield the pods that leave each node, with the states in which the first and the last of them are scheduled."""
     base = build_scheduling_state(snapshot)
-    return ((pods, base.drain(node)) for node, pods in search.leaving.items() if pods)
+    for node, pods in search.leaving.items():
+        if len(pods) > 1:
+            yield pods, base.drain(node, staying={pod.uid for pod in pods})
+        if pods:
+            yield pods, base.drain(node)
 
 
 async def _read_constraints(search: CapacitySearch, snapshot: ClusterSnapshot) -> ClusterSnapshot:

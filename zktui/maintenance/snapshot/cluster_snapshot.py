@@ -128,7 +128,7 @@ class ClusterSnapshot(Struct, frozen=True):
     reports: Mapping[str, MemberReport] = {}
     """The members' reports, by pod UID. The presumed leader is polled first, as the reference for zxids."""
     interim_reports: tuple[Mapping[str, MemberReport], ...] = ()
-    """The earlier polls, oldest first, that were made while election paths were tried for this snapshot."""
+    """The earlier polls, oldest first, that were made during the execs for this snapshot."""
     synced: frozenset[str] = frozenset()
     """The UIDs of the pods through which a sync and a read succeeded."""
     sessions: Mapping[str, MemberSessions] = {}

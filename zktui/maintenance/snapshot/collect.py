@@ -6,6 +6,7 @@ A failed read becomes an unknown observation with a reason, never an exception.
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Iterable
 from itertools import islice
 
@@ -17,7 +18,13 @@ from zktui.core.kube.objects import DisruptionBudget, Lease, Pod, StatefulSet
 from zktui.core.zookeeper.leader_inference import has_hidden_leader, infer_leader
 from zktui.core.zookeeper.types import Ensemble, MemberReport, Reports, ServerMode
 from zktui.maintenance.model.run import LEASE_NAME
-from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE, CapacitySearch, read_all_pods, read_capacity
+from zktui.maintenance.snapshot.capacity import (
+    NODE_BATCH_SIZE,
+    CapacitySearch,
+    read_all_pods,
+    read_capacity,
+    read_remaining_nodes,
+)
 from zktui.maintenance.snapshot.check_objects import read_check_objects
 from zktui.maintenance.snapshot.cluster_snapshot import (
     ClusterSnapshot,
@@ -32,7 +39,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import (
 from zktui.maintenance.snapshot.dependencies import refresh_dependencies
 from zktui.maintenance.snapshot.member_queries import (
     has_responded,
-    keep_polling,
+    poll_during,
     poll_member,
     poll_members,
     read_config,
@@ -44,7 +51,7 @@ from zktui.maintenance.snapshot.member_queries import (
 from zktui.maintenance.snapshot.paths import list_due_in_scope, try_paths
 from zktui.maintenance.snapshot.permissions import read_permissions
 from zktui.maintenance.snapshot.placement import may_preempt
-from zktui.maintenance.snapshot.restart_facts import RestartFacts, refresh_storage
+from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE, RestartFacts, refresh_storage
 from zktui.maintenance.snapshot.scope import CheckScope, SnapshotScope
 from zktui.util.structs import replace
 
@@ -81,23 +88,25 @@ async def read_snapshot(
     and everything else is read again without it. Everything is also read again after election paths were tried.
     `previous` selects what to prefetch. Only its restart facts are in the result.
     """
-    facts = await _refresh_facts(cluster, members, clock, scope, previous)  # first, because an exec can be slow
+    polls: list[Reports] = []
+    refresh = _refresh_facts(cluster, members, clock, scope, previous)  # first, because an exec can be slow
+    if previous is not None and scope.storage_max_age is not None:
+        refresh = poll_during(refresh, members, clock, scope, previous, polls.append)
+    facts = await refresh
     snapshot = facts.add_to(await _read_responsive(cluster, members, clock, scope, previous))
+
     due = {ensemble.key: list_due_in_scope(scope, snapshot, ensemble, clock.now()) for ensemble in scope.ensembles}
     if not any(due.values()):
-        return snapshot
+        return replace(snapshot, interim_reports=tuple(polls))
 
     paths = dict(snapshot.paths)
-    polls = [snapshot.reports]
-    async with asyncio.TaskGroup() as group:
-        polling = group.create_task(keep_polling(members, clock, scope, snapshot, polls.append))
-        trials = (
-            try_paths(members, clock, snapshot, ensemble, due[ensemble.key], moving_nodes=scope.moving_nodes)
-            for ensemble in scope.ensembles
-        )
-        for results in await asyncio.gather(*trials):
-            paths |= results
-        polling.cancel()
+    polls.append(snapshot.reports)
+    trials = (
+        try_paths(members, clock, snapshot, ensemble, due[ensemble.key], moving_nodes=scope.moving_nodes)
+        for ensemble in scope.ensembles
+    )
+    for results in await poll_during(asyncio.gather(*trials), members, clock, scope, snapshot, polls.append):
+        paths |= results
 
     latest = await _read_responsive(cluster, members, clock, scope, snapshot)
     return replace(facts, paths=paths).add_to(replace(latest, interim_reports=tuple(polls)))
@@ -127,9 +136,15 @@ async def _refresh_facts(
         if not known.get_member_pods(ensemble)
     }
     known = replace(known, pods={**known.pods, **await gather_by_key(unlisted)})
+    if scope.decides_eviction:
+        storage_max_age = math.inf
+        dependency_max_age = 0.0
+    else:
+        storage_max_age = scope.storage_max_age
+        dependency_max_age = min(storage_max_age, STORAGE_MAX_AGE)
     storage, dependencies = await asyncio.gather(
-        refresh_storage(members, clock, known, scope.ensembles, scope.storage_max_age),
-        refresh_dependencies(cluster, clock, known, scope.ensembles, scope.storage_max_age),
+        refresh_storage(members, clock, known, scope.ensembles, storage_max_age),
+        refresh_dependencies(cluster, clock, known, scope.ensembles, dependency_max_age),
     )
     return RestartFacts(storage, known.paths, dependencies)
 
@@ -358,6 +373,7 @@ async def _read_objects(
 
     if scope.exhaustive and scope.for_drain_filters:
         snapshot = await _read_other_capacity(cluster, scope, snapshot)
+        snapshot = await read_remaining_nodes(cluster, snapshot)
     if scope.permissions_for is not None:
         permissions = await read_permissions(cluster, scope, snapshot, scope.permissions_for)
         snapshot = replace(snapshot, permissions=permissions)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
+from typing import TypeVar
 
 from zktui.core.interfaces import Clock, MemberClient, Success
 from zktui.core.kube.objects import Pod
@@ -19,6 +20,8 @@ from zktui.core.zookeeper.types import (
 )
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, gather_by_key, observe
 from zktui.maintenance.snapshot.scope import SnapshotScope
+
+T = TypeVar("T")
 
 POLL_TIMEOUT = 1.2
 """The seconds to wait for a member's reply. With the pod list, this fits in the 2 s that evidence lasts."""
@@ -68,17 +71,27 @@ async def poll_members(
     return reports
 
 
-async def keep_polling(
+async def poll_during(
+    work: Awaitable[T],
     members: MemberClient,
     clock: Clock,
     scope: SnapshotScope,
     snapshot: ClusterSnapshot,
     on_reports: Callable[[Reports], None],
-) -> None:
-    """Poll the members until canceled, so that a slow exec leaves no gap in their stabilization periods."""
-    while True:
-        await clock.sleep(INTERIM_POLL_INTERVAL)
-        on_reports(await poll_members(members, SnapshotScope(scope.ensembles), snapshot, started={}, unresponsive={}))
+) -> T:
+    """Poll the members until the work is done, so that a slow exec leaves no gap in their stabilization periods."""
+    poll_scope = SnapshotScope(scope.ensembles)
+
+    async def keep_polling() -> None:
+        while True:
+            await clock.sleep(INTERIM_POLL_INTERVAL)
+            on_reports(await poll_members(members, poll_scope, snapshot, started={}, unresponsive={}))
+
+    async with asyncio.TaskGroup() as group:
+        polling = group.create_task(keep_polling())
+        result = await work
+        polling.cancel()
+    return result
 
 
 async def _poll_listed(
@@ -166,8 +179,9 @@ async def read_configs(
 ) -> dict[EnsembleKey, Observation[EnsembleConfig]]:
     if not scope.for_gates or not scope.configs:
         return {}
+    ensembles = (ensemble for ensemble in scope.ensembles if ensemble.key not in scope.without_config)
     return await gather_by_key(
-        {ensemble.key: read_config(members, scope, snapshot, ensemble, unresponsive) for ensemble in scope.ensembles}
+        {ensemble.key: read_config(members, scope, snapshot, ensemble, unresponsive) for ensemble in ensembles}
     )
 
 

@@ -96,7 +96,26 @@ def list_due_in_scope(
     paths = list_paths(snapshot, ensemble, draining=scope.nodes[:1]) if scope.storage_max_age is not None else []
     if not paths and scope.names_since is not None:
         paths = list_known_names(snapshot, ensemble)
+    if scope.decides_eviction:
+        paths = [path for path in paths if path not in snapshot.paths]
+    elif has_expired_path(snapshot, paths, now):
+        # Results that expire one after another could keep a run with slow execs from ever having all of them.
+        now += PATH_MAX_AGE / 2
     return list_due(snapshot, paths, now, scope.names_since)
+
+
+def has_expired_path(
+    snapshot: ClusterSnapshot, paths: Iterable[PeerPath], now: float, names_since: float | None = None
+) -> bool:
+    """Return whether the result of one of the paths is too old to decide on, and can be renewed."""
+    for path in list_due(snapshot, paths, now, names_since):
+        result = snapshot.paths.get(path)
+        if result is None:
+            continue
+        is_early_lookup = path.kind is PathKind.NAME and names_since is not None and result.at < names_since
+        if is_early_lookup or now - result.at >= PATH_MAX_AGE:
+            return True
+    return False
 
 
 async def try_paths(

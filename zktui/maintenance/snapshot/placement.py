@@ -8,7 +8,6 @@ attach limits are reported as a caveat.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from itertools import chain
 
 from zktui.core.kube.objects import Node, Pod
 from zktui.maintenance.model.plan import Placement
@@ -23,7 +22,7 @@ from zktui.maintenance.snapshot.node_filters import (
     volume_binding_reason,
 )
 from zktui.maintenance.snapshot.pod_affinity import AffinityState, build_affinity_state, is_constrained_by
-from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
+from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state, is_tied_to_node
 from zktui.util.structs import replace
 
 
@@ -53,15 +52,25 @@ def find_placement(pod: Pod, state: SchedulingState, *, preempts: bool = True) -
 
 def find_first_node(pod: Pod, state: SchedulingState, spared: Collection[str] = ()) -> str:
     """Return the first node of `find_placement`, or "" if there is none. No pod in `spared` (UIDs) is preempted."""
+    return find_free_node(pod, state.nodes.values(), state) or next(iter_preemption_nodes(pod, state, spared), "")
+
+
+def find_free_node(pod: Pod, nodes: Iterable[Node], state: SchedulingState) -> str | None:
+    """Return the first of these nodes that can take the pod without preemption."""
     affinity = build_affinity_state(pod, state)
-    free = (node.name for node in state.nodes.values() if not _rejection_reason(affinity, node, state))
-    return next(chain(free, iter_preemption_nodes(pod, state, spared)), "")
+    return next((node.name for node in nodes if not _rejection_reason(affinity, node, state)), None)
+
+
+def is_replaced(pod: Pod) -> bool:
+    """Return whether a controller creates another pod for the scheduler to place after a drain."""
+    return pod.owner is not None and not is_tied_to_node(pod) and not pod.is_finished
 
 
 def may_preempt(pod: Pod, others: Iterable[Pod]) -> bool:
     """Return whether the pod has a replacement after a drain that could preempt any of the others."""
-    is_replaced = pod.owner is not None and pod.owner.kind not in ("DaemonSet", "Node") and not pod.is_finished
-    return is_replaced and pod.spec.can_preempt and any(other.spec.priority < pod.spec.priority for other in others)
+    return (
+        is_replaced(pod) and pod.spec.can_preempt and any(other.spec.priority < pod.spec.priority for other in others)
+    )
 
 
 def iter_preemption_nodes(pod: Pod, state: SchedulingState, spared: Collection[str] = ()) -> Iterator[str]:
@@ -78,7 +87,7 @@ def iter_preemption_nodes(pod: Pod, state: SchedulingState, spared: Collection[s
 
         remaining = affinity
         if any(is_constrained_by(pod, victim) for victim in victims.values()):  # this scans all pods again
-            remaining = build_affinity_state(pod, state.preempt(node.name, victims.values()))
+            remaining = build_affinity_state(pod, state.remove(node.name, victims.values()))
         if not (remaining.rejection_reason(node) or remaining.unknown_reason(node)):
             yield node.name
 

@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from msgspec import Struct
 
 from zktui.core.inspection.exec_batch import BatchingExecutor
-from zktui.core.inspection.member_storage import find_data_size
+from zktui.core.inspection.member_storage import find_data_size, find_shortage
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.peer_paths import PathResults
@@ -31,6 +31,8 @@ from zktui.util.structs import replace
 
 STORAGE_MAX_AGE = 5.0
 """The seconds between two reads of a member's data directories and dependencies while a gate waits."""
+PASS_MAX_AGE = 30.0
+"""The seconds after its completion for which a maintenance relies on an inspection that found no fault."""
 STORAGE_TIMEOUT = 6.0
 """The time limit in seconds for finding and inspecting one member's data directories."""
 
@@ -200,7 +202,10 @@ async def read_data_size(
 async def refresh_storage(
     members: MemberClient, clock: Clock, snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble], max_age: float
 ) -> dict[str, MemberStorage]:
-    """Return the inspections of the snapshot's members, and repeat those that are at least `max_age` seconds old."""
+    """Return the inspections of the snapshot's members, and repeat them once one is `max_age` seconds old.
+
+    One that found a fault is repeated after `STORAGE_MAX_AGE`. With an infinite `max_age`, none is repeated.
+    """
     inspections = await asyncio.gather(
         *(_refresh_storage(members, clock, snapshot, ensemble, max_age) for ensemble in ensembles)
     )
@@ -212,7 +217,19 @@ async def _refresh_storage(
 ) -> dict[str, MemberStorage]:
     pods = snapshot.get_member_pods(ensemble)
     known = {pod.uid: snapshot.storage[pod.uid] for pod in pods if pod.uid in snapshot.storage}
-    kept = {uid: storage for uid, storage in known.items() if storage.denied or clock.now() - storage.at < max_age}
+    # All are repeated together, so that they do not expire one after another.
+    has_expired = has_expired_storage(snapshot, ensemble, clock.now(), max_age)
+    has_new_member = any(pod.uid not in known and _can_inspect(snapshot.reports, pod) for pod in pods)
+    known_size = find_data_size((member.report for member in snapshot.list_members(ensemble)), known.values())
+
+    def is_current(storage: MemberStorage) -> bool:
+        if storage.denied or math.isinf(max_age):
+            return True
+        has_fault = bool(storage.unwritable) or find_shortage(storage, known_size) is not None
+        is_retry_due = has_fault and clock.now() - storage.at >= STORAGE_MAX_AGE
+        return not (has_expired or has_new_member or is_retry_due)
+
+    kept = {uid: storage for uid, storage in known.items() if is_current(storage)}
     due = [pod for pod in pods if pod.uid not in kept and _can_inspect(snapshot.reports, pod)]
 
     inspections, size = await asyncio.gather(
@@ -222,6 +239,11 @@ async def _refresh_storage(
     if size is None:  # One failed request must not make a shortage disappear.
         size = find_data_size((), known.values())
     return kept | {uid: replace(storage, data_bytes=size) for uid, storage in inspections.items()}
+
+
+def has_expired_storage(snapshot: ClusterSnapshot, ensemble: Ensemble, now: float, max_age: float) -> bool:
+    inspections = (snapshot.storage.get(pod.uid) for pod in snapshot.get_member_pods(ensemble))
+    return any(storage is not None and not storage.denied and now - storage.at >= max_age for storage in inspections)
 
 
 def _can_inspect(reports: Reports, pod: Pod) -> bool:
@@ -237,7 +259,7 @@ async def _inspect(
     """Inspect one member. It takes two failures in a row to forget a shortage, so that one timeout opens no gate."""
     try:
         async with asyncio.timeout(STORAGE_TIMEOUT):
-            storage = await members.read_storage(ensemble, pod)
+            storage = replace(await members.read_storage(ensemble, pod), at=clock.now())
     except TimeoutError:
         storage = MemberStorage(clock.now(), error=f"no response in {STORAGE_TIMEOUT:g}s")
     if storage.disks or earlier is None or earlier.error:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from msgspec import Struct
 
@@ -20,7 +20,7 @@ class SchedulingState(Struct, frozen=True):
     read_nodes: frozenset[str]
     """The nodes whose pods were all read."""
     pods_by_node: Mapping[str, Pods] = {}
-    """The bound pods that use capacity. Finished pods and those on the drained node are left out."""
+    """The bound pods that use capacity. Finished pods and those that have left the drained node are left out."""
     repelling_pods: Pods = ()
     """The pods with a required anti-affinity. A pod without affinity or spread rules is checked only against these."""
     node_errors: Mapping[str, str] = {}
@@ -44,14 +44,14 @@ class SchedulingState(Struct, frozen=True):
         """Return whether the node will be cordoned when the pod is scheduled."""
         return node.name == self.drained_node or (node.unschedulable and node.name not in self.uncordoned)
 
-    def drain(self, node: str) -> SchedulingState:
-        """Return the state with this node cordoned and emptied of its pods."""
-        repelling = tuple(pod for pod in self.repelling_pods if pod.node != node)
-        return replace(self, drained_node=node, pods_by_node={**self.pods_by_node, node: ()}, repelling_pods=repelling)
+    def drain(self, node: str, staying: Collection[str] = ()) -> SchedulingState:
+        """Return the state with this node cordoned and emptied of its pods, other than the `staying` UIDs."""
+        leaving = (pod for pod in self.pods_by_node.get(node, ()) if pod.uid not in staying)
+        return replace(self.remove(node, leaving), drained_node=node)
 
-    def preempt(self, node: str, victims: Iterable[Pod]) -> SchedulingState:
+    def remove(self, node: str, pods: Iterable[Pod]) -> SchedulingState:
         """Return the state without these pods of the node."""
-        uids = {pod.uid for pod in victims}
+        uids = {pod.uid for pod in pods}
         staying = tuple(pod for pod in self.pods_by_node.get(node, ()) if pod.uid not in uids)
         repelling = tuple(pod for pod in self.repelling_pods if pod.uid not in uids)
         return replace(self, pods_by_node={**self.pods_by_node, node: staying}, repelling_pods=repelling)
@@ -69,14 +69,11 @@ class SchedulingState(Struct, frozen=True):
         return replace(self, pods_by_node=by_node, repelling_pods=repelling)
 
 
-def build_scheduling_state(
-    snapshot: ClusterSnapshot, *, drained: str = "", uncordoned: frozenset[str] = frozenset()
-) -> SchedulingState:
-    """Build the scheduling state of a snapshot, with the node `drained` cordoned and emptied of its pods."""
+def build_scheduling_state(snapshot: ClusterSnapshot, *, uncordoned: frozenset[str] = frozenset()) -> SchedulingState:
     by_name = {volume.name: volume for volume in snapshot.volumes.value or ()}
     attach_limits = snapshot.attach_limits
     limits = {node_limits.node: node_limits.drivers for node_limits in attach_limits.value or ()}
-    pods = [pod for pod in snapshot.list_bound_pods() if not pod.is_finished and pod.node != drained]
+    pods = [pod for pod in snapshot.list_bound_pods() if not pod.is_finished]
     return SchedulingState(
         nodes={node.name: node for node in snapshot.nodes.value or ()},
         pods_by_node=_group_by_node(pods),
@@ -90,9 +87,22 @@ def build_scheduling_state(
         # An API server without the CSINode resource imposes no attach limits.
         attach_limits=limits if attach_limits.value is not None or attach_limits.absent else None,
         attach_limits_error=attach_limits.reason,
-        drained_node=drained,
         uncordoned=uncordoned,
     )
+
+
+def build_drain_state(snapshot: ClusterSnapshot, node: str) -> SchedulingState:
+    """Build the state in which the node's next member leaves. The scheduler still counts the other members there."""
+    state = build_scheduling_state(snapshot)
+    staying = {pod.uid for pod in state.pods_by_node.get(node, ()) if is_tied_to_node(pod)}
+    for members in snapshot.pods.values():
+        staying.update(pod.uid for pod in members.value or ())
+    return state.drain(node, staying)
+
+
+def is_tied_to_node(pod: Pod) -> bool:
+    """Return whether this is a DaemonSet or static pod, which no drain moves."""
+    return pod.owner is not None and pod.owner.kind in ("DaemonSet", "Node")
 
 
 def _group_by_node(pods: Iterable[Pod]) -> dict[str, Pods]:

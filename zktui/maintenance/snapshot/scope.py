@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from zktui.core.zookeeper.types import Ensemble
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.node_checks import Workload
 from zktui.maintenance.model.options import Options
 
@@ -42,6 +42,8 @@ class SnapshotScope(Struct, frozen=True):
     """With `for_gates`, whether pods, PDBs and StatefulSets must be listed afresh instead of coming from a watch."""
     configs: bool = True
     """With `for_gates`, whether to read the ensembles' configuration, which takes seconds without a quorum."""
+    without_config: frozenset[EnsembleKey] = frozenset()
+    """The ensembles that are exempt from `configs`."""
     exhaustive: bool = False
     """With `for_gates`, whether to search every node for capacity, however long it takes. Gates must be quick."""
     preferred_nodes: tuple[str, ...] = ()
@@ -72,10 +74,13 @@ class SnapshotScope(Struct, frozen=True):
     """Whether to list the nodes even without `for_gates`."""
     checks: CheckScope = CheckScope()
     storage_max_age: float | None = None
-    """The age in seconds from which data directories and dependencies are read again, or None to read no restart fact.
+    """The age in seconds from which data directories are read again, or None to read no restart fact.
 
-    The previous snapshot's facts are kept in between. Election paths have an age of their own.
+    The previous snapshot's facts are kept in between. Dependencies and failed checks are repeated after
+    `STORAGE_MAX_AGE` at the latest. Election paths have an age of their own.
     """
+    decides_eviction: bool = False
+    """Whether a member's eviction follows. Its dependencies are then read again, and no exec is repeated."""
     names_since: float | None = None
     """The time before which a lookup of a member's name is too old, even if no other restart fact is read."""
     moving_nodes: frozenset[str] | None = None

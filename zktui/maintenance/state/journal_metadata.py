@@ -15,6 +15,7 @@ from zktui.core.kube.unstructured import get_string, get_strings
 from zktui.maintenance.model.client_impact import ClientImpact
 from zktui.maintenance.model.options import (
     ELECTIONS_CODE,
+    NO_LANDING_CODE,
     OPTION_SPECS_BY_FIELD,
     ExecCommand,
     Hold,
@@ -26,7 +27,8 @@ from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.maintenance.state.run_state import MachineState
 
-_IMPLIED_BY_YES = frozenset({ELECTIONS_CODE, BUDGET_NEVER_CODE})
+_SIGNS_OF_YES = frozenset({ELECTIONS_CODE, BUDGET_NEVER_CODE})
+_IMPLIED_BY_YES = _SIGNS_OF_YES | {NO_LANDING_CODE}
 
 
 def plan_to_json(state: MachineState) -> dict[str, JsonValue]:
@@ -119,11 +121,11 @@ def _format_flag_value(key: str, value: JsonValue) -> str:
 def format_given_flags(options: Mapping[str, JsonValue]) -> list[str]:
     """Convert the result of `options_to_json` to flags, without --exec, --until and what other flags imply.
 
-    A journal does not record --yes. Its two acknowledgments stand for it.
+    A journal does not record --yes. The two acknowledgments that it implies in every release stand for it.
     """
     given: dict[str, JsonValue] = {key: value for key, value in options.items() if key not in ("exec", "until")}
     codes = get_strings(options, "acknowledged")
-    is_yes = _IMPLIED_BY_YES.issubset(codes)
+    is_yes = _SIGNS_OF_YES.issubset(codes)
     if is_yes:
         given["acknowledged"] = [code for code in codes if code not in _IMPLIED_BY_YES]
         given = {"yes": True, **given}

@@ -23,7 +23,7 @@ LEASE_SECONDS = 40
 RENEW_INTERVAL = 10.0
 """Seconds between renewals while no change is being made."""
 MAX_RENEWAL_AGE = 5.0
-"""A change is sent only within this many seconds of a renewal."""
+"""A change is sent only within this many seconds of a renewal, unless a fresh read confirms the holder."""
 
 LeaseObservation = tuple[str, float]
 """The resourceVersion of another holder's Lease, and the local time at which it was first observed."""

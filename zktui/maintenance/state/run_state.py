@@ -44,7 +44,7 @@ from zktui.maintenance.state.effects import (
 )
 from zktui.maintenance.state.intent import Intent
 from zktui.maintenance.state.node_annotations import get_cordon_run_id, may_have_run_cordon
-from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.maintenance.state.waits import Awaited, Progress, WaitKey
 from zktui.util.structs import replace, takes_fields_of, takes_key_and_fields_of
 
 ACTIVE_POLL_INTERVAL = 0.5
@@ -217,8 +217,6 @@ class CordonState(Struct, frozen=True):
     """The nodes whose cordon request got no response. The node's annotation shows whose cordon it is."""
     assumed: frozenset[str] = frozenset()
     """The nodes that count as cordoned by this run only because they could not be read at the resume."""
-    ahead_done: frozenset[str] = frozenset()
-    """The nodes whose early cordon is resolved, because it was either made or not needed."""
     initial: frozenset[str] | None = None
     """The nodes that were already cordoned in the run's first snapshot, or None before that snapshot."""
     foreign: frozenset[str] = frozenset()
@@ -344,6 +342,7 @@ class MachineState(Struct, frozen=True):
     """The change that is about to be sent. It is recorded in the Lease first."""
     wait_started: Mapping[WaitKey, float] = {}
     """The start of each wait. Its time limit counts from here."""
+    progress: Progress = Progress()
     closing: RunStatus | None = None
     """The final status that the run takes once it has released its Leases."""
     start: StartState = StartState()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+from collections.abc import Hashable
 
 from msgspec import Struct
 
@@ -43,3 +44,15 @@ class WaitKey(Struct, frozen=True):
     subject: str = ""
     """The pod's UID for `POD_STEP`, nothing for `RESUME` and `FINAL_RECOVERY`, and otherwise the node's name."""
     attempt: int = 0
+
+
+class Progress(Struct, frozen=True):
+    """How far a run has come. A retry reaches no new milestone, and so does not restart --timeout."""
+
+    phase: Hashable = None
+    """The part of the run to which the milestones belong."""
+    milestones: frozenset[Hashable] = frozenset()
+    since: float = 0.0
+    """When the latest milestone was reached."""
+    overdue_since: float | None = None
+    """When that was first seen to be longer ago than --timeout."""

@@ -186,7 +186,6 @@ OPTION_EDITORS = (
         get_seconds=lambda options: options.dwell or 0.0,
         danger=True,
     ),
-    _build_flag_editor("cordon_ahead", danger=False),
     _build_flag_editor("keep_node", danger=False),
     _build_flag_editor("probe", danger=False),
     _build_flag_editor("probe_writes", danger=False),

@@ -26,7 +26,8 @@ from zktui.maintenance.planner.document.findings import (
     find_finding_to_acknowledge,
     find_remediation,
 )
-from zktui.maintenance.planner.document.overview import CORDON_AHEAD_KEY, DETAILS_KEY, OPTIONS_KEY, build_overview
+from zktui.maintenance.planner.document.overview import DETAILS_KEY, OPTIONS_KEY, build_overview
+from zktui.maintenance.planner.node_selection import explain_added_nodes
 from zktui.maintenance.state.journal_metadata import format_option_flags, options_to_json
 from zktui.session import Session
 from zktui.tui.maintenance import dialogs, plan_view
@@ -81,13 +82,20 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         Binding("r", "reload", "Refresh"),
         Binding("n", "note", "Note"),
         Binding(COPY_KEY, "copy", "Copy command"),
-        Binding(CORDON_AHEAD_KEY, "cordon_ahead", "Cordon ahead"),
+        Binding("c", "cordon_ahead", "Cordon ahead (no longer needed)", show=False),
     ]
 
     def __init__(
-        self, session: Session, nodes: Sequence[str], draft: ReviewDraft, ensemble_key: EnsembleKey | None = None
+        self,
+        session: Session,
+        nodes: Sequence[str],
+        draft: ReviewDraft,
+        ensemble_key: EnsembleKey | None = None,
+        *,
+        added_nodes: frozenset[str] = frozenset(),
     ) -> None:
         super().__init__(session)
+        self._added_nodes = added_nodes
         self._node_names = tuple(nodes)
         self._ensemble_key = ensemble_key
         self._first_node = nodes[0]
@@ -138,7 +146,8 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         self.plan = None
         self._paint()
         self.refresh_bindings()
-        self.plan = await self.session.maintenance.review(self._node_names, self._options)
+        plan = await self.session.maintenance.review(self._node_names, self._options)
+        self.plan = explain_added_nodes(plan, self._added_nodes)
         if self.plan.nodes:
             self._first_node = self.plan.nodes[0].name
         self._delay_enter()  # An Enter that is held down while the plan loads must not skip it.
@@ -212,8 +221,6 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
             return plan is not None and find_remediation(plan) is not None and can_change
         if action == "copy":
             return has_command_line(self._node_names, self._options)
-        if action == "cordon_ahead":
-            return len(self._node_names) > 1
         return super().check_action(action, parameters)
 
     @property
@@ -274,8 +281,7 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         self.action_reload()
 
     def action_cordon_ahead(self) -> None:
-        self._options = replace(self._options, cordon_ahead=not self._options.cordon_ahead)
-        self.action_reload()
+        self.notify("This key is no longer needed: each node is cordoned only at its turn.")
 
     def action_options(self) -> None:
         self._edit_options("Options", work_only=False)

@@ -295,7 +295,9 @@ class SelectNodesScreen(WizardScreen[None]):
             self._review_requested = True
             self._update_summary(self.session.store.get_view())
         elif names := self.get_selected_names():
-            review = ReviewScreen(self.session, names, self._draft, self._ensemble_key)
+            review = ReviewScreen(
+                self.session, names, self._draft, self._ensemble_key, added_nodes=self._destination_nodes
+            )
             get_app(self).push_screen(review, self._finish_review)
 
     def _finish_review(self, outcome: Engine | ReviewDraft | None) -> None:

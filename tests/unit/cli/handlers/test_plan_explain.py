@@ -21,10 +21,8 @@ from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, Gat
 from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
 from zktui.maintenance.planner.document.details import MAX_REASONS
 from zktui.maintenance.planner.document.findings import get_remedy
-from zktui.maintenance.planner.document.overview import CORDON_AHEAD_KEY, build_plan_document
 from zktui.maintenance.planner.document.verdict import VerdictKind, build_verdict
 from zktui.maintenance.snapshot.cluster_snapshot import Observation
-from zktui.util.document import Hint
 
 
 def format_rows(plan, *, explain=False):
@@ -92,20 +90,10 @@ def test_other_pods_are_listed_by_what_happens_to_them():
     assert refused.endswith("Refused: default/c") and evicted.endswith("Evicted: default/b") and "default/a" in staying
 
 
-def test_order_is_explained_and_cordon_ahead_can_be_toggled_either_way():
+def test_order_is_explained():
     plan = make_drain_plan(make_world(), ALL_NODES)
-    plan = replace(plan, nodes=(replace(plan.nodes[0], cordon_ahead=("node-1",)), *plan.nodes[1:]))
     assert plan.order_reasons and plan.savings
-    assert all(text in format_plan(plan) for text in (*plan.order_reasons, plan.savings, "--no-cordon-ahead"))
-    without = replace(PLAN_OPTIONS, cordon_ahead=False)
-    plans = (
-        plan,
-        make_drain_plan(make_world(), ALL_NODES, without),
-        make_drain_plan(make_world(), ("node-2",), without),
-    )
-    blocks = ([block for section in build_plan_document(each) for block in section.blocks] for each in plans)
-    offered = [any(isinstance(block, Hint) and block.key == CORDON_AHEAD_KEY for block in each) for each in blocks]
-    assert offered == [True, True, False]
+    assert all(text in format_plan(plan) for text in (*plan.order_reasons, plan.savings))
 
 
 def test_member_that_fits_on_no_other_node_is_told_apart_from_one_that_fits():
@@ -221,12 +209,10 @@ def test_empty_node_with_a_warning_keeps_its_row():
     assert any(f"{GKE.nodes[15]} Cordoned" in row for row in format_rows(make_drain_plan(world, GKE.nodes)))
 
 
-def test_nodes_cordoned_ahead_and_reasons_for_rejection_are_bounded():
+def test_reasons_for_rejection_are_bounded():
     plan = make_drain_plan(make_world(), ("node-2",))
     plan = with_member(plan, placement=Placement((), tuple((name, f"{n}m free") for n, name in enumerate(GKE.nodes))))
     assert format_plan(plan, explain=True).count("m free") == MAX_REASONS
-    text = format_plan(replace(plan, nodes=(replace(plan.nodes[0], cordon_ahead=GKE.nodes),)))
-    assert sum(name in text for name in GKE.nodes) == 3 and "27 more" in text
 
 
 def test_json_has_steps_and_client_impact() -> None:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from msgspec.structs import replace
-
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, FaultProfile, Schedule, read_snapshot
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.journals import find_events
@@ -99,14 +97,3 @@ def auto_resume() -> Callable[[Scenario], None]:
             scenario.send_command(CommandKind.RESUME)
 
     return hook
-
-
-def make_cordon_ahead_scenario(
-    hook: Callable[[Scenario], None] = lambda _: None, options: Options = FAST_OPTIONS
-) -> Scenario:
-    """Return a run of node-4 and then node-2, in which node-2 is cordoned ahead."""
-    scenario = make_scenario(("node-4", "node-2"), hook, options)
-    first, second = scenario.plan.nodes
-    scenario.plan = replace(scenario.plan, nodes=(replace(first, cordon_ahead=("node-2",)), second))
-    scenario.first_engine.state = create_state("run-1", scenario.plan, (scenario.world.get_ensemble(),), HOLDER)
-    return scenario

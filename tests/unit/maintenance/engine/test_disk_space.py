@@ -56,13 +56,14 @@ async def test_acknowledged_shortage_closes_no_gate(harness):
 
 
 @pytest.mark.parametrize("storage", [SHORT, UNWRITABLE])
-async def test_shortage_after_the_last_open_gate_still_stops_the_eviction(harness, storage):
-    def fill_disk():
-        if any(pod.gates for pod in engine.run.node.pods) and harness.world.nodes["node-1"].unschedulable:
-            harness.members.storage["zk-2"] = storage
+async def test_shortage_during_a_long_drain_stops_the_eviction(harness, storage):
+    harness.world.web_budget = 0
+    engine = await start_run(harness, ("node-1",), replace(FAST_OPTIONS, timeout=300))
+    await harness.clock.advance_until(lambda: harness.clock.now() > 32)
+    assert harness.world.nodes["node-1"].unschedulable
 
-    harness.cluster.on_lease_write = lambda: fill_disk() if engine.run.node else None
-    engine = await start_run(harness, ("node-1",))
+    harness.members.storage["zk-2"] = storage
+    harness.world.web_budget = None
     await wait_for_shortage(harness, engine)
     assert list_member_evictions(harness) == []
 

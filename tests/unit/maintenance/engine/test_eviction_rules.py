@@ -8,6 +8,7 @@ from tests.unit.maintenance.cases import (
     FAILED,
     FIVE,
     NOW,
+    OPEN_PATH,
     STALE,
     THREE,
     TIMESTAMP,
@@ -18,6 +19,7 @@ from tests.unit.maintenance.cases import (
     make_case,
     make_other_pod,
     summarize,
+    with_paths,
 )
 from tests.unit.maintenance.engine.drain_cases import (
     CLOSED,
@@ -31,14 +33,13 @@ from tests.unit.maintenance.engine.drain_cases import (
 )
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, StatusCause, Success
 from zktui.core.kube.objects import PodSpec
-from zktui.core.zookeeper.types import ServerMode
+from zktui.core.zookeeper.types import MemberStorage, ServerMode
 from zktui.maintenance.engine import evict
 from zktui.maintenance.engine.sent_evictions import track_sent_evictions
 from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.plan import GateName, GateStatus
 from zktui.maintenance.model.run import EvictionRejection, NodeStep, PodStep
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
-from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.intent import Intent, IntentVerb
@@ -124,7 +125,7 @@ API = make_other_pod("api-1")
         "member may go Pending if the run left the spare node cordoned": (SPARE_LEFT_EARLIER, "evict zk-0"),
         "member may not go Pending if its node stays cordoned too": (SPARE_LEFT_EARLIER.given(hold=LEAVE), "drain"),
         "--hold leave lets a member go Pending before the last node": (SPARE_CORDONED.given(hold=LEAVE), "evict zk-0"),
-        "spare node cordoned by someone else": (SPARE_CORDONED.at(NodeStep.VERIFIED, "node-4"), "drain"),
+        "spare node cordoned by someone else": (SPARE_CORDONED.at(NodeStep.VERIFIED, "node-4"), "pause no-landing"),
         "blocked member is passed over": (PAIR.down("zk-2"), "evict zk-2"),
         "retry not due": (rejected(MEMBER, "zk-0"), "drain"),
         "retry due": (rejected(MEMBER, "zk-0", delay=0), "evict zk-0"),
@@ -284,33 +285,56 @@ def test_eviction_is_imminent(case, expected):
     assert evict.is_eviction_imminent(case.context) is expected
 
 
-NOT_READ = None
+ANNOUNCED = Intent(IntentVerb.EVICT, "uid-zk-0")
 
 
 @for_each(
     {
-        "member is next": row(MEMBER.track("web-1", PodStep.DELETED), max_age=0.0),
-        "cached snapshot decides no eviction": row(MEMBER, uncached=False, max_age=STORAGE_MAX_AGE),
-        "ordinary pod is next": row(MEMBER.track("web-1"), max_age=NOT_READ),
-        "ordinary pod is terminating": row(MEMBER.track("web-1", PodStep.TERMINATING), max_age=NOT_READ),
+        "member is next": row(MEMBER.track("web-1", PodStep.DELETED), reads=True),
+        "member is announced": row(MEMBER.state(intent=ANNOUNCED), reads=True, decides=True),
+        "ordinary pod is next": row(MEMBER.track("web-1")),
+        "ordinary pod is terminating": row(MEMBER.track("web-1", PodStep.TERMINATING)),
         "announced member goes as soon as the last pod is gone": row(
-            MEMBER.track("web-1", PodStep.TERMINATING).state(intent=Intent(IntentVerb.EVICT, "uid-zk-0")), max_age=0.0
+            MEMBER.track("web-1", PodStep.TERMINATING).state(intent=ANNOUNCED), reads=True, decides=True
         ),
-        "unknown server is announced": row(
-            SERVER.track("zk-0").state(intent=Intent(IntentVerb.EVICT, "uid-web-1")), max_age=NOT_READ
-        ),
-        "resume among ordinary pods": row(MEMBER.track("web-1").state(snapshot=None), max_age=STORAGE_MAX_AGE),
-        "drain without a member": row(WEB, max_age=NOT_READ),
-        "member is already evicted": row(MEMBER.track("zk-0", PodStep.DELETED), max_age=NOT_READ),
-        "before the cordon of a member's node": row(THREE, max_age=STORAGE_MAX_AGE),
-        "before the cordon of a node without members": row(THREE.remove("zk-0"), max_age=NOT_READ),
-        "before the first snapshot": row(THREE.state(snapshot=None), max_age=NOT_READ),
-        "after the last node": row(MEMBER.run(current=1), max_age=NOT_READ),
+        "unknown server is announced": row(SERVER.track("zk-0").state(intent=Intent(IntentVerb.EVICT, "uid-web-1"))),
+        "resume among ordinary pods": row(MEMBER.track("web-1").state(snapshot=None), reads=True),
+        "drain without a member": row(WEB),
+        "member is already evicted": row(MEMBER.track("zk-0", PodStep.DELETED)),
+        "before the cordon of a member's node": row(THREE, reads=True),
+        "before the cordon of a node without members": row(THREE.remove("zk-0")),
+        "before the first snapshot": row(THREE.state(snapshot=None)),
     },
-    uncached=True,
+    reads=False,
+    decides=False,
 )
-def test_disk_space_is_read_anew_for_the_eviction_of_a_member(case, uncached, max_age):
-    assert evict.get_storage_max_age(case.context, uncached=uncached) == max_age
+def test_restart_facts_are_read_for_the_eviction_of_a_member(case, reads, decides):
+    scope = evict.add_restart_facts(case.context, case.scope)
+    assert (scope.storage_max_age is not None, scope.decides_eviction) == (reads, decides)
+
+
+def inspected(seconds_ago, **fields):
+    return MEMBER.also_read(storage={"uid-zk-2": MemberStorage(NOW - seconds_ago, **fields)})
+
+
+def tried(seconds_ago):
+    case = with_paths(MEMBER)
+    return case.also_read(paths=dict.fromkeys(case.snapshot.paths, replace(OPEN_PATH, at=NOW - seconds_ago)))
+
+
+@for_each(
+    {
+        "disk passed 29 s ago": (inspected(29), "evict zk-0"),
+        "disk passed 30 s ago": (inspected(30), "drain"),
+        "denied exec is not repeated": (inspected(30, denied=True), "evict zk-0"),
+        "paths passed 29 s ago": (tried(29), "evict zk-0"),
+        "paths passed 30 s ago": (tried(30), "drain"),
+        "pod left before the lookups": (tried(2).track("web-1", PodStep.DELETED, deleted_at=NOW - 3), "evict zk-0"),
+        "pod left after the lookups": (tried(2).track("web-1", PodStep.DELETED, deleted_at=NOW - 1), "drain"),
+    }
+)
+def test_eviction_needs_current_inspections(case, expected):
+    assert summarize(case.apply(evict.advance_drain)) == expected
 
 
 MEMBER_OF_TWO = TWO.own_cordon(NodeStep.DRAIN).track("zk-0")

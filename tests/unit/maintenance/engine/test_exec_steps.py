@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wait_for_run_end
+from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.engine.work_helpers import (
     REBOOT,
     advance_time,
@@ -17,15 +17,13 @@ from tests.unit.maintenance.engine.work_helpers import (
     wait_for_choices,
     wait_for_command,
 )
-from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.journals import find_events
 from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.maintenance.engine.exec_steps import MAX_REPEATED_DRAINS
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.node_work import WorkChoice
-from zktui.maintenance.model.options import Hold
 from zktui.maintenance.model.outcome import UnplannedKind
-from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import RUN_ANNOTATION, NodeStep, RunStatus
 
 pytestmark = pytest.mark.slow
 
@@ -192,20 +190,6 @@ async def test_cordon_replaced_between_two_polls_stays_and_loses_the_annotation(
     assert (run.status, run.cordoned, is_cordoned(harness, "node-4")) == (RunStatus.DONE, (), True)
     assert RUN_ANNOTATION not in harness.world.nodes["node-4"].annotations
     assert "node-4" in run.outcome.leftovers and "all uncordoned" not in run.message
-
-
-async def test_early_uncordon_without_confirmation_leaves_a_replaced_cordon(tmp_path):
-    harness, later = make_work_harness(tmp_path, spare_nodes=2), "node-2"
-    review = harness.service.review(("node-4", later), replace(FAST_OPTIONS, hold=Hold()))
-    plan = await harness.run_until_complete(review)
-    engine = harness.service.start(replace(plan, nodes=(replace(plan.nodes[0], cordon_ahead=(later,)), plan.nodes[1])))
-    await harness.clock.advance_until(engine_at_step(engine, NodeStep.HOLD))
-    assert later in engine.run.cordoned
-    harness.world.kubectl_uncordon(later)
-    harness.world.kubectl_cordon(later)
-    engine.send_command(RunCommand(CommandKind.UNCORDON, node=later))
-    await advance_time(harness, 10)
-    assert is_cordoned(harness, later) and later not in engine.run.cordoned
 
 
 async def test_manual_cordon_is_not_taken_for_that_of_an_earlier_run(tmp_path):

@@ -13,6 +13,7 @@ from tests.unit.maintenance.cases import (
     LEASE,
     NOW,
     RUN_ID,
+    STALE,
     THREE,
     UNREAD,
     list_events,
@@ -186,8 +187,10 @@ def announced(case):
 
 @for_each(
     {
-        "announcement is valid for 5 s": (announced(renewed(5)), "go"),
-        "announcement older than 5 s is repeated": (announced(renewed(5.1)), "update default"),
+        "announcement is valid for 5 s": (announced(renewed(5)).read("leases", STALE), "go"),
+        "announcement older than 5 s is repeated": (announced(renewed(5.1)).read("leases", STALE), "update default"),
+        "fresh read of the Lease extends that to 10 s": (announced(renewed(10)), "go"),
+        "announcement older than 10 s is always repeated": (announced(renewed(10.1)), "update default"),
         "new change is written to the Lease first": (THREE, "update default"),
         "nothing is announced without the Lease": (WRITE_FAILED, "wait"),
         "second Lease needs no announcement": (announced(TWO_LEASES), "go"),

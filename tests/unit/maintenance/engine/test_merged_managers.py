@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wait_for_run_end
-from tests.unit.maintenance.engine.scenarios import make_cordon_ahead_scenario
+from tests.unit.maintenance.engine.scenarios import make_scenario
 from tests.unit.maintenance.engine.work_helpers import (
     REBOOT,
     advance_time,
@@ -39,12 +39,12 @@ async def test_run_keeps_its_cordon_when_the_entry_is_merged_before_the_command(
     assert (node.unschedulable, node.annotations) == (False, {})
 
 
-def test_run_keeps_an_early_cordon_whose_entry_is_merged():
+def test_run_keeps_each_cordon_whose_entry_is_merged():
     def merge(scenario):
         for node in scenario.world.nodes.values():
             node.has_merged_managers = node.unschedulable
 
-    scenario = make_cordon_ahead_scenario(merge)
+    scenario = make_scenario(("node-4", "node-2"), merge)
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE
     assert not [node for node in scenario.world.nodes.values() if node.unschedulable]

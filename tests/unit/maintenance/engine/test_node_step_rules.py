@@ -22,7 +22,7 @@ from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode, VoterView
-from zktui.maintenance.engine import cordon_ahead, node_steps, pause, state_machine
+from zktui.maintenance.engine import cordon_owner, node_steps, pause, state_machine
 from zktui.maintenance.model.node_checks import Baseline, Workload
 from zktui.maintenance.model.run import (
     NodeStep,
@@ -278,7 +278,7 @@ NODE_1, NODE_2 = THREE.nodes[:2]
 def is_in_doubt(ctx, node):
     """Return whether a read that shows a cordon on the node makes the run journal whose it is."""
     later = StepContext(ctx.state, ctx.now)
-    cordon_ahead.resolve_unconfirmed_cordon(later, replace(node, unschedulable=True))
+    cordon_owner.resolve_unconfirmed_cordon(later, replace(node, unschedulable=True))
     return list_events(later) == ["foreign-cordon-confirmed"]
 
 
@@ -297,11 +297,6 @@ def reads_requested_node(ctx):
         "missing permission fails the run": row(reply=FORBIDDEN, outcome="fail cordon-rejected"),
         "fourth conflict is retried": row(reply=CONFLICT, attempt=4, outcome="claim"),
         "fifth conflict fails the run": row(reply=CONFLICT, attempt=5, outcome="fail cordon-failed"),
-        "early cordon starts no drain": row(node=NODE_2, reply=DONE, is_own=True),
-        "early cordon with a conflict is not the run's own": row(node=NODE_2, reply=CONFLICT),
-        "early cordon without a reply counts as the run's own": row(
-            node=NODE_2, reply=LOST, is_own=True, in_doubt=True
-        ),
     },
     node=NODE_1,
     attempt=1,

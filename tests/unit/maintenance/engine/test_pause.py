@@ -99,7 +99,7 @@ async def test_run_does_not_cordon_again_what_someone_has_uncordoned(tmp_path):
 
 async def test_foreign_update_pauses_the_run_before_its_next_cordon_and_explains_its_elections(tmp_path):
     harness = make_work_harness(tmp_path, ready_requires_serving=True, ordered=False, spare_nodes=2, startup_factor=3)
-    engine = await start_run(harness, ("node-4", "node-5"), replace(FAST_OPTIONS, cordon_ahead=False))
+    engine = await start_run(harness, ("node-4", "node-5"), FAST_OPTIONS)
     engine.continue_without_terminal()
     await harness.clock.advance_until(engine_at_step(engine, NodeStep.HOLD))
     harness.world.change_template()
@@ -118,7 +118,7 @@ async def test_foreign_update_pauses_the_run_before_its_next_cordon_and_explains
 @pytest.mark.parametrize("step", [NodeStep.DRAIN, NodeStep.DRAINED, NodeStep.HOLD])
 async def test_node_for_which_a_member_waits_is_finished_despite_a_foreign_update(tmp_path, step):
     harness = make_work_harness(tmp_path, spare_nodes=0, ordered=False, ready_requires_serving=True)
-    engine = await start_run(harness, ("node-3", "node-2"), replace(OPTIONS, cordon_ahead=False))
+    engine = await start_run(harness, ("node-3", "node-2"), OPTIONS)
     first = engine.run.nodes[0].name
     order = [*NodeStep]
     await harness.clock.advance_until(lambda: order.index(engine.run.node.step) >= order.index(step))

@@ -1,4 +1,4 @@
-"""When a run cordons early, pauses, goes on without a new snapshot, and bypasses the cache, as tables."""
+"""When a run lifts an early cordon, pauses, goes on without a new snapshot, and bypasses the cache, as tables."""
 
 from msgspec.structs import replace
 
@@ -21,7 +21,7 @@ from zktui.core.interfaces import NoResponse, Success
 from zktui.core.kube.objects import Taint
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.engine import cordon_ahead, node_steps, pause, state_machine
+from zktui.maintenance.engine import cordon_owner, node_steps, pause, state_machine
 from zktui.maintenance.engine.observe import observe
 from zktui.maintenance.model.node_checks import Baseline, CheckWait, Workload
 from zktui.maintenance.model.node_work import NodeWork
@@ -57,43 +57,36 @@ from zktui.maintenance.state.waits import Awaited
 NEXT = THREE.at(NodeStep.ACQUIRE)
 """node-1 is about to be cordoned. Until then, its step is "claim"."""
 WEB = make_other_pod("web-1", namespace="web")
-AHEAD = NEXT.at(name="node-3").change(cordon_ahead=("node-3",))
+AHEAD = NEXT.at(name="node-3", cordoned_by_us=True).cordoned_by(RUN_ID, "node-3")
 
 
 @for_each(
     {
-        "planned early cordon precedes the node's own": (AHEAD, "cordon node-3"),
-        "second node of a run makes its early cordons too": (
-            AHEAD.at(NodeStep.VERIFIED, "node-4")
-            .change(node_runs=(THREE.at(NodeStep.VERIFIED, "node-4").node_runs[1], *AHEAD.node_runs))
-            .run(current=1),
-            "cordon node-3",
-        ),
-        "no early cordon when the option is off": (AHEAD.given(cordon_ahead=False), "cordon node-1"),
-        "early cordon is made only once": (AHEAD.cordon_state(ahead_done=frozenset({"node-3"})), "cordon node-1"),
-        "node outside the run is passed over": (AHEAD.change(cordon_ahead=("node-2", "node-3")), "cordon node-3"),
-        "skipped node is not cordoned early": (AHEAD.at(NodeStep.SKIPPED, "node-3"), "cordon node-1"),
-        "replaced node is not cordoned early": (AHEAD.node("node-3", uid="new"), "cordon node-1"),
-        "stale node list delays the early cordon": (AHEAD.pod("zk-0", node="node-4").read("nodes", STALE), "claim"),
-        "early cordon waits for the retry delay": (AHEAD.cordon_state(retry_at=NOW + 1), "claim"),
-        "early cordon is sent after the retry delay": (AHEAD.cordon_state(retry_at=NOW), "cordon node-3"),
-        "early cordon waits until the Lease announces it": (AHEAD.unannounced, "claim"),
+        "own early cordon is lifted first": (AHEAD, "uncordon node-3"),
+        "it is lifted during a hold too": (AHEAD.own_cordon(NodeStep.HOLD), "uncordon node-3"),
+        "later node is never cordoned": (NEXT.at(name="node-3"), "cordon node-1"),
+        "someone else's cordon stays": (AHEAD.cordoned_by("", "node-3"), "claim"),
+        "replaced node is left alone": (AHEAD.node("node-3", uid="new"), "claim"),
+        "node that has been worked on stays cordoned": (AHEAD.at(name="node-3", work=NodeWork()), "cordon node-1"),
+        "unreadable node does not hold up the run": (AHEAD.read("target_nodes", FAILED, "node-3"), "cordon node-1"),
+        "uncordon waits for the retry delay": (AHEAD.cordon_state(retry_at=NOW + 1), "claim"),
+        "uncordon waits until the Lease announces it": (AHEAD.unannounced, "claim"),
     }
 )
-def test_early_cordon(case, expected):
-    assert summarize(case.apply(node_steps.advance_node, has_leases=True)) == expected
+def test_early_cordon_of_an_earlier_release(case, expected):
+    assert summarize(case.apply(state_machine._advance, has_leases=True)) == expected
 
 
 def test_cordon_in_doubt_stays_so_while_the_node_is_schedulable():
     case = NEXT.cordon_state(unconfirmed=frozenset({"node-1"}))
-    ctx = case.apply(cordon_ahead.resolve_unconfirmed_cordon, THREE.nodes[0])
+    ctx = case.apply(cordon_owner.resolve_unconfirmed_cordon, THREE.nodes[0])
     assert list_events(ctx) == []
-    cordon_ahead.resolve_unconfirmed_cordon(ctx, THREE.cordoned_by(RUN_ID).nodes[0])
+    cordon_owner.resolve_unconfirmed_cordon(ctx, THREE.cordoned_by(RUN_ID).nodes[0])
     assert (list_events(ctx), ctx.run.cordoned) == (["own-cordon-confirmed"], ("node-1",))
 
 
-EARLY_IN_DOUBT = NEXT.at(name="node-3", cordoned_by_us=True)
-EARLY = EARLY_IN_DOUBT.cordon_state(ahead_done=frozenset({"node-3"}))
+EARLY = NEXT.at(name="node-3", cordoned_by_us=True)
+EARLY_IN_DOUBT = EARLY.cordon_state(unconfirmed=frozenset({"node-3"}))
 
 
 @for_each(
@@ -108,14 +101,14 @@ EARLY = EARLY_IN_DOUBT.cordon_state(ahead_done=frozenset({"node-3"}))
             (),
         ),
         "current node is not checked": (
-            NEXT.at(cordoned_by_us=True).cordon_state(ahead_done=frozenset({"node-1"})),
+            NEXT.at(cordoned_by_us=True),
             ("node-1",),
         ),
     }
 )
 def test_nodes_that_still_count_as_cordoned_by_the_run(case, expected):
-    ctx = case.apply(cordon_ahead.track_other_cordons)
-    cordon_ahead.track_other_cordons(ctx)
+    ctx = case.apply(cordon_owner.track_other_cordons)
+    cordon_owner.track_other_cordons(ctx)
     assert (ctx.run.cordoned, len(list_events(ctx))) == (expected, 0 if expected else 1)
 
 
@@ -127,7 +120,7 @@ def test_nodes_that_still_count_as_cordoned_by_the_run(case, expected):
     }
 )
 def test_cordon_of_unknown_owner_is_reported_while_it_lasts(case, expected):
-    assert case.at(has_unknown_cordon=True).apply(cordon_ahead.track_other_cordons).node.has_unknown_cordon is expected
+    assert case.at(has_unknown_cordon=True).apply(cordon_owner.track_other_cordons).node.has_unknown_cordon is expected
 
 
 DRAINING = THREE.own_cordon(NodeStep.DRAIN).track("zk-0")

@@ -336,7 +336,7 @@ def test_override_requires_pod_name_and_opens_one_gate_for_one_pod(snapshot) -> 
             messages.append(s.state.run.message)
             s.send_command(CommandKind.OVERRIDE, gate=GateName.SCHEDULABLE, confirmation="zk-0")
 
-    scenario = make_scenario(("node-1",), hook)
+    scenario = make_scenario(("node-1",), hook, replace(FAST_OPTIONS, hold=Hold(HoldKind.LEAVE)))
     scenario.world.nodes["node-4"].unschedulable = True
     scenario.run()
     assert messages == snapshot

@@ -38,13 +38,12 @@ def test_plan_drains_empty_nodes_first_and_leader_node_last() -> None:
     assert any("node-4 first" in reason for reason in plan.order_reasons)
 
 
-def test_member_that_may_move_twice_warns() -> None:
+def test_member_that_may_move_twice_is_named() -> None:
     unconstrained = PodSpec(containers=POD_SPEC.containers)
     cluster = make_world(spare_nodes=0)
-    no_cordon_ahead = replace(PLAN_OPTIONS, cordon_ahead=False)
     edit = edit_members(cluster, lambda p: replace(p, spec=unconstrained))
-    plan = make_drain_plan(cluster, ("node-1", "node-2"), no_cordon_ahead, edit)
-    assert "may-move-twice" in get_finding_codes(plan, FindingLevel.WARN), (
+    plan = make_drain_plan(cluster, ("node-1", "node-2"), edit=edit)
+    assert "may-move-twice" in get_finding_codes(plan, FindingLevel.INFO), (
         "node-3 is free too, but the scheduler may choose node-1"
     )
     plan = make_drain_plan(cluster, ("node-1", "node-2", "node-3"), edit=edit)

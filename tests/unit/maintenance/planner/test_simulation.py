@@ -1,4 +1,4 @@
-"""Tests for the plan's simulation: cordoning ahead, the cost of each step, node order and client impact."""
+"""Tests for the plan's simulation: repeated moves, the cost of each step, node order and client impact."""
 
 from __future__ import annotations
 
@@ -31,28 +31,15 @@ def remove_anti_affinity(cluster: SimWorld) -> SnapshotEdit:
     return edit_members(cluster, lambda p: replace(p, spec=PodSpec(containers=POD_SPEC.containers)))
 
 
-def test_later_nodes_are_cordoned_ahead_when_capacity_remains() -> None:
-    cluster = make_world(spare_nodes=0)
-    plan = make_drain_plan(cluster, ("node-1", "node-2"), edit=remove_anti_affinity(cluster))
-    first, second = plan.nodes
-    assert (first.name, first.cordon_ahead, second.cordon_ahead) == ("node-2", ("node-1",), ())
-    assert plan.cordon_ahead == ("node-1",)
-    assert first.members[0].placement.nodes == ("node-3",)
-    assert plan.evictions == 2
-    assert {"cordon-ahead"} <= get_finding_codes(plan, FindingLevel.INFO)
-    assert not {"may-move-twice", "moves-twice"} & get_finding_codes(plan, FindingLevel.WARN)
-    steps = [(s.node, s.kind.value, s.pod) for s in plan.steps if s.member or not s.pod]
-    assert steps[:4] == [
-        ("node-1", "cordon-ahead", ""),
-        ("node-2", "cordon", ""),
-        ("node-2", "evict", "zk-1"),
-        ("node-3", "return", "zk-1"),
-    ]
-    assert ("node-1", "cordon", "") not in steps, "node-1 was already cordoned ahead"
-    assert steps[-1] == ("node-1", "uncordon", "")
+def test_single_move_is_promised_only_if_no_later_node_can_take_a_member() -> None:
+    cluster = make_world()
+    required = make_drain_plan(cluster, ALL_NODES)
+    unconstrained = make_drain_plan(cluster, ALL_NODES, edit=remove_anti_affinity(cluster))
+    assert "only once" in required.order_reasons[0]
+    assert "only once" not in unconstrained.order_reasons[0]
 
 
-def test_node_is_not_cordoned_ahead_if_member_would_wait() -> None:
+def test_member_moves_to_a_later_node_if_it_fits_nowhere_else() -> None:
     """Only node-2 has capacity, and moving twice is better than waiting."""
     cluster = make_world(spare_nodes=0)
     unconstrain = remove_anti_affinity(cluster)
@@ -62,7 +49,6 @@ def test_node_is_not_cordoned_ahead_if_member_would_wait() -> None:
         return replace(unconstrain(snapshot), nodes=Observation(0, nodes, ""))
 
     plan = make_drain_plan(cluster, ("node-1", "node-2"), edit=edit)
-    assert plan.cordon_ahead == ()
     assert not any(m.placement.needs_uncordon for n in plan.nodes for m in n.members)
     assert "moves-twice" in get_finding_codes(plan, FindingLevel.WARN)
 

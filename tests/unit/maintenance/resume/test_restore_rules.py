@@ -24,7 +24,7 @@ from tests.unit.maintenance.resume.restore_cases import (
     WEB,
     make_record,
 )
-from zktui.maintenance.engine import cordon_ahead, give_back, node_steps
+from zktui.maintenance.engine import cordon_owner, give_back, node_steps
 from zktui.maintenance.engine.observe import observe
 from zktui.maintenance.model.plan import Finding, FindingLevel, NodePlan
 from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep
@@ -121,7 +121,7 @@ def test_cordon(case, intent, own, unknown, uncordoned):
     intent=None,
 )
 def test_cordon_that_is_read_after_the_resume(case, intent, confirmed):
-    ctx = after(resume(case, intent=intent), CORDONED).apply(cordon_ahead.resolve_unconfirmed_cordon, CORDONED.nodes[0])
+    ctx = after(resume(case, intent=intent), CORDONED).apply(cordon_owner.resolve_unconfirmed_cordon, CORDONED.nodes[0])
     assert ("own-cordon-confirmed" in list_events(ctx)) is confirmed
 
 
@@ -130,23 +130,15 @@ def test_cordon_that_loses_its_manager_stays_own_only_if_the_resume_saw_it():
     assert not after(resume(DRAINING.read("nodes", FAILED)), OWNER_FORGOTTEN).apply(observe).node.cordoned_by_us
 
 
-@for_each(
-    {
-        "node that was pending at the resume": row(THREE.at(name="node-2")),
-        "node resumed in its drain, then uncordoned and put off": row(
-            THREE.cordoned_by(RUN_ID, "node-2").at(NodeStep.DRAIN, "node-2", cordoned_by_us=True).second
-        ),
-    }
-)
-def test_missing_early_cordon_is_sent(case):
-    later = THREE.at(name="node-2").given(cordon_ahead=True).change(cordon_ahead=("node-2",))
-    ctx = after(resume(case), later).state(run=later.context.run).apply(cordon_ahead.cordon_ahead)
-    assert summarize(ctx) == "cordon node-2"
+def test_early_cordon_is_lifted():
+    case = THREE.at(name="node-2", cordoned_by_us=True).cordoned_by(RUN_ID, "node-2")
+    resumed = after(resume(case), case).state(leases=case.context.state.leases)
+    assert summarize(resumed.apply(cordon_owner.lift_early_cordon)) == "uncordon node-2"
 
 
 def test_early_cordon_is_still_watched():
     ctx = resume(THREE.at(name="node-2", cordoned_by_us=True).cordoned_by(RUN_ID, "node-2"))
-    assert list_events(after(ctx, THREE).apply(cordon_ahead.track_other_cordons)) == ["early-cordon-removed"]
+    assert list_events(after(ctx, THREE).apply(cordon_owner.track_other_cordons)) == ["early-cordon-removed"]
 
 
 @for_each(

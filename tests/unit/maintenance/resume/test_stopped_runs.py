@@ -32,12 +32,11 @@ from zktui.maintenance.state.run_history import (
 pytestmark = pytest.mark.slow
 
 NODES = ("node-4", "node-5", "node-6")
-OPTIONS = replace(REBOOT, cordon_ahead=False)
 
 
 async def stop_between_nodes(harness):
     """Run until the first node is finished, stop the run as SIGTERM does, and return it."""
-    engine = await start_run(harness, NODES, OPTIONS)
+    engine = await start_run(harness, NODES, REBOOT)
     await harness.clock.advance_until(lambda: engine.run.current == 1)
     engine.send_command(RunCommand(CommandKind.ABORT))
     run = await wait_for_run_end(harness)
@@ -68,7 +67,7 @@ async def find_stopped(harness, run):
     return await harness.run_until_complete(harness.service.find_stopped(run.id))
 
 
-async def list_repeat_warnings(harness, nodes, options=OPTIONS):
+async def list_repeat_warnings(harness, nodes, options=REBOOT):
     plan = await harness.run_until_complete(harness.service.review(nodes, options))
     assert plan.can_start and not plan.unacknowledged
     return [finding.command for finding in plan.findings if finding.code == REPEAT_CODE]
@@ -119,7 +118,7 @@ async def test_resume_does_not_skip_what_an_earlier_run_has_finished(harness, el
 async def test_outdated_journal_does_not_repeat_what_the_run_finished_elsewhere(harness):
     stopped, own = await stop_between_nodes(harness), harness.service
     harness.service = harness.create_service(harness.state_dir / "other", harness.launcher, "bob@desk")
-    await resume_by_id(harness, stopped.id, exec=OPTIONS.exec)
+    await resume_by_id(harness, stopped.id, exec=REBOOT.exec)
     await wait_for_run_end(harness)
     await run_other(harness, "node-7")
     harness.service = own
@@ -130,7 +129,7 @@ async def test_outdated_journal_does_not_repeat_what_the_run_finished_elsewhere(
 async def test_resume_is_refused_while_another_run_is_unfinished(harness):
     stopped, own = await stop_between_nodes(harness), harness.service
     harness.service = other = harness.create_service(harness.state_dir / "other", harness.launcher, "bob@desk")
-    await start_run(harness, ("node-5",), OPTIONS)
+    await start_run(harness, ("node-5",), REBOOT)
     await harness.clock.advance_until(lambda: "node-5" in list_started(harness))
     harness.service = own
     with pytest.raises(RunStartError) as refusal:
@@ -172,7 +171,7 @@ async def test_discarded_run_is_neither_offered_nor_found(harness):
 
 
 async def test_run_that_was_finished_by_hand_is_not_listed(harness):
-    await start_run(harness, NODES[:1], OPTIONS)
+    await start_run(harness, NODES[:1], REBOOT)
     await wait_for_command(harness)
     await harness.run_until_complete(harness.service.detach())
     await advance_time(harness)
@@ -183,7 +182,7 @@ async def test_run_that_was_finished_by_hand_is_not_listed(harness):
 
 
 async def test_live_run_whose_lease_was_deleted_is_not_free(harness):
-    await start_run(harness, NODES[:1], OPTIONS)
+    await start_run(harness, NODES[:1], REBOOT)
     await wait_for_command(harness)
     harness.world.leases.clear()
     second = harness.create_service(harness.state_dir, harness.launcher)

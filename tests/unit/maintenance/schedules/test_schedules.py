@@ -30,7 +30,7 @@ from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule
 from zktui.core.zookeeper import types
 from zktui.maintenance.engine import (
     commands,
-    cordon_ahead,
+    cordon_owner,
     lease_renewal,
     members_first,
     node_steps,
@@ -199,7 +199,7 @@ def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
         "replaced node": [(module, "is_node_gone", make_stub(False)) for module in (observe, node_steps)],
         "cordon owner": [
             (module, "get_cordon_run_id", make_stub("run-1"))
-            for module in (cordon_ahead, node_steps, run_state, node_annotations)
+            for module in (cordon_owner, node_steps, run_state, node_annotations)
         ],
         "leftovers at end": [(outcome, "describe_cordons", make_stub(""))],
         "leftovers after journal failure": [(state_machine, "set_outcome", make_stub(None))],

@@ -75,7 +75,7 @@ def search_capacity(
 
 
 def find_target_nodes(snapshot: ClusterSnapshot, member: Pod = MEMBER_POD) -> tuple[str, ...]:
-    return find_placement(member, build_scheduling_state(snapshot, drained="a")).nodes
+    return find_placement(member, build_scheduling_state(snapshot).drain("a")).nodes
 
 
 @pytest.mark.parametrize("exhaustive", [False, True])
@@ -93,7 +93,7 @@ def test_review_finds_only_free_node_with_one_cluster_wide_list() -> None:
 
 def test_review_reports_denied_pod_list() -> None:
     snapshot = search_capacity(FakeLargeCluster(frozenset(), denied=True), exhaustive=True)
-    placement = find_placement(MEMBER_POD, build_scheduling_state(snapshot, drained="a"))
+    placement = find_placement(MEMBER_POD, build_scheduling_state(snapshot).drain("a"))
     assert placement.needs_uncordon and "not allowed" in dict(placement.rejections)[f"n{NODE_COUNT - 1}"]
 
 

@@ -52,7 +52,7 @@ def make_snapshot(nodes: list[Node], pods: list[Pod]) -> ClusterSnapshot:
 
 def find_feasible_nodes(spec: PodSpec, nodes: list[Node], *others: Pod) -> tuple[str, ...]:
     member = make_scheduled_pod("zk-0", "a", spec)
-    return find_placement(member, build_scheduling_state(make_snapshot(nodes, [member, *others]), drained="a")).nodes
+    return find_placement(member, build_scheduling_state(make_snapshot(nodes, [member, *others])).drain("a")).nodes
 
 
 @pytest.mark.parametrize(
@@ -133,25 +133,25 @@ def test_node_with_unread_pods_is_rejected() -> None:
     member = make_scheduled_pod("zk-0", "a")
     snapshot = make_snapshot([make_node("a"), make_node("b")], [member])
     snapshot = replace(snapshot, pods_by_node={"a": snapshot.pods_by_node["a"]})
-    placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
+    placement = find_placement(member, build_scheduling_state(snapshot).drain("a"))
     assert placement.needs_uncordon and ("b", NOT_READ_REASON) in placement.rejections
 
 
 def test_full_node_rejection_includes_figures() -> None:
     member = make_scheduled_pod("zk-0", "a", PodSpec(cpu=600))
     snapshot = make_snapshot([make_node("a"), make_node("b")], [member, make_scheduled_pod("w", "b", PodSpec(cpu=500))])
-    placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
+    placement = find_placement(member, build_scheduling_state(snapshot).drain("a"))
     assert all(text in dict(placement.rejections)["b"] for text in ("CPU", "600m", "500m"))
     other_pods = [make_scheduled_pod(f"w{n}", "b") for n in range(3)]
     snapshot = make_snapshot([make_node("a"), make_node("b")], other_pods)
-    placement = find_placement(make_scheduled_pod("zk-0", "a"), build_scheduling_state(snapshot, drained="a"))
+    placement = find_placement(make_scheduled_pod("zk-0", "a"), build_scheduling_state(snapshot).drain("a"))
     assert "limit 3" in dict(placement.rejections)["b"]
 
 
 def test_volume_on_drained_node_pins_pod() -> None:
     member = make_scheduled_pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
     snapshot = make_snapshot([make_node("a"), make_node("b")], [member])
-    placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
+    placement = find_placement(member, build_scheduling_state(snapshot).drain("a"))
     assert placement.pinned and placement.needs_uncordon
 
 
@@ -216,7 +216,7 @@ def test_volume_zone_labels_restrict_nodes(labels: dict[str, str], topology: Req
         make_snapshot([make_node("a"), make_node("b", labels=labels)], [member]),
         volumes=Observation(0, (PersistentVolume("pv-0", "v", topology=(topology,)),)),
     )
-    assert (find_placement(member, build_scheduling_state(snapshot, drained="a")).nodes == ("b",)) is fits
+    assert (find_placement(member, build_scheduling_state(snapshot).drain("a")).nodes == ("b",)) is fits
 
 
 def make_attach_scenario(attach_limits: Observation[tuple[AttachLimits, ...]]) -> tuple[Pod, ClusterSnapshot]:
@@ -240,7 +240,7 @@ def make_attach_scenario(attach_limits: Observation[tuple[AttachLimits, ...]]) -
 )
 def test_csi_attach_limit_restricts_nodes(drivers: dict[str, int], fits: bool) -> None:
     member, snapshot = make_attach_scenario(Observation(0, (AttachLimits("b", drivers),)))
-    placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
+    placement = find_placement(member, build_scheduling_state(snapshot).drain("a"))
     assert (placement.nodes == ("b",)) is fits
     assert fits or f"{DRIVER}: 2/2" in dict(placement.rejections)["b"]
     assert not placement.caveat
@@ -248,10 +248,10 @@ def test_csi_attach_limit_restricts_nodes(drivers: dict[str, int], fits: bool) -
 
 def test_unreadable_attach_limits_add_caveat() -> None:
     member, snapshot = make_attach_scenario(Observation(0, None, "CSINodes can't be read: forbidden", denied=True))
-    placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
+    placement = find_placement(member, build_scheduling_state(snapshot).drain("a"))
     assert "CSINodes can't be read: forbidden" in placement.caveat
     member, snapshot = make_attach_scenario(Observation(0, None, "CSINodes does not exist", absent=True))
-    assert not find_placement(member, build_scheduling_state(snapshot, drained="a")).caveat, (
+    assert not find_placement(member, build_scheduling_state(snapshot).drain("a")).caveat, (
         "without the CSINode API there are no attach limits"
     )
 
@@ -340,14 +340,14 @@ def test_node_is_rejected_until_pods_matching_rule_are_read(spec: PodSpec) -> No
     member = make_scheduled_pod("zk-0", "a", spec)
     complete = make_snapshot([make_node("a"), make_node("b"), make_node("c")], [member])
     snapshot = replace(complete, pods_by_node={name: complete.pods_by_node[name] for name in "ab"})
-    assert find_placement(member, build_scheduling_state(snapshot, drained="a")).nodes == ()
+    assert find_placement(member, build_scheduling_state(snapshot).drain("a")).nodes == ()
     denied = replace(
         snapshot, pods_by_query={("default", SELECTOR): Observation(0, None, "pods can't be read: forbidden")}
     )
-    placement = find_placement(member, build_scheduling_state(denied, drained="a"))
+    placement = find_placement(member, build_scheduling_state(denied).drain("a"))
     assert ("b", "pods can't be read: forbidden") in placement.rejections
     listed = replace(snapshot, pods_by_query={("default", SELECTOR): Observation(0, (member,), "")})
-    assert find_placement(member, build_scheduling_state(listed, drained="a")).nodes == ("b",)
+    assert find_placement(member, build_scheduling_state(listed).drain("a")).nodes == ("b",)
 
 
 TOPOLOGY_KEYS = (HOSTNAME_TOPOLOGY, ZONE_LABEL, "rack")
@@ -429,7 +429,7 @@ def test_affinity_and_spread_match_reference_implementation(seed: int) -> None:
         spec = PodSpec(anti_affinity=make_terms(1), affinity=make_terms(2), spread=spread)
         member = make_scheduled_pod("zk-0", "a", spec, make_labels())
         snapshot = make_snapshot(nodes, [member, *others])
-        feasible = find_placement(member, build_scheduling_state(snapshot, drained="a")).nodes
+        feasible = find_placement(member, build_scheduling_state(snapshot).drain("a")).nodes
         by_name = {n.name: n for n in nodes}
         for candidate in nodes[1:]:
             expected = is_feasible_by_reference(member, candidate, others, by_name)

@@ -18,7 +18,7 @@ IN_ZONE = FULL.remove("zk-2").pod("zk-0", spec=BY_ZONE).node("node-3", labels=ZO
 
 
 def drain(case):
-    return build_scheduling_state(case.snapshot, drained="node-1")
+    return build_scheduling_state(case.snapshot).drain("node-1")
 
 
 @for_each(

@@ -39,7 +39,6 @@ MAX_REASONS = 6
 """The most reasons for rejected nodes that are listed. Each full node can have its own, with its free capacity."""
 _GATE_MARKS = {GateStatus.OK: PASSED, GateStatus.WAITING: Styled("…", TextStyle.WARNING), GateStatus.BLOCKED: FAILED}
 _STEP_LABELS = {
-    PlanStepKind.CORDON_AHEAD: "cordon ahead",
     PlanStepKind.CORDON: "cordon",
     PlanStepKind.EVICT: "evict",
     PlanStepKind.REJOIN: "rejoin",

@@ -27,11 +27,10 @@ from zktui.util.document import (
     TextStyle,
     build_section,
 )
-from zktui.util.text import format_duration, summarize_names, to_sentence
+from zktui.util.text import format_duration, to_sentence
 
 DETAILS_KEY = "v"
 OPTIONS_KEY = "o"
-CORDON_AHEAD_KEY = "c"
 MAX_COMMANDS = 4
 _DESCRIBED_OPTIONS = ("hold", "timeout", "grace_period", "acknowledged", "exec", "until", "hold_timeout", "no_wait_for")
 """The options that are described in words or beside their findings, rather than as flags."""
@@ -89,11 +88,6 @@ def _build_problems(title: str, plan: Plan, level: FindingLevel, *, explain: boo
 
 def _describe_order(plan: Plan) -> Iterator[Block]:
     yield from (Paragraph(to_sentence(text), BULLET) for text in (*plan.order_reasons, plan.savings) if text)
-    if plan.cordon_ahead:
-        yield Paragraph(f"Cordoned ahead, so that no member moves there: {summarize_names(plan.cordon_ahead)}.", BULLET)
-        yield Hint("cordon each node only at its turn", CORDON_AHEAD_KEY, "--no-cordon-ahead", indent=1)
-    elif not plan.options.cordon_ahead and len(plan.nodes) > 1:
-        yield Hint("cordon later nodes early, so that members move only once", CORDON_AHEAD_KEY)
 
 
 def _describe_clients(plan: Plan) -> Iterator[Block]:

@@ -1,4 +1,4 @@
-"""Tests of cordons: their node annotations, cordoning ahead, and finding a cordon's owner after a lost reply."""
+"""Tests of cordons: their node annotations, and finding a cordon's owner after a lost reply."""
 
 from __future__ import annotations
 
@@ -8,14 +8,13 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.helpers import list_advice, uncordon_externally
+from tests.unit.maintenance.engine.helpers import list_advice
 from tests.unit.maintenance.engine.scenarios import (
     Scenario,
     at_step,
     auto_resume,
     combine_hooks,
     has_event,
-    make_cordon_ahead_scenario,
     make_scenario,
     trigger_once,
 )
@@ -35,6 +34,7 @@ from zktui.maintenance.state.node_annotations import (
 )
 
 RUN_KEY = "zktui/run"
+TWO_NODES = ("node-4", "node-2")
 SCALE_DOWN, DO_NOT_DISRUPT = AUTOSCALER_ANNOTATIONS
 
 
@@ -65,30 +65,6 @@ def count_cordons(scenario: Scenario, name: str) -> int:
     return sum(e.kind == "cordon" and e.data.get("node") == name for e in scenario.first_engine.journal)
 
 
-def test_node_is_cordoned_ahead_first_and_uncordoned_after_its_own_hold() -> None:
-    cordoned_in_hold: list[tuple[str, ...]] = []
-
-    def hook(s: Scenario) -> None:
-        if s.step is NodeStep.HOLD:
-            cordoned_in_hold.append(s.state.run.cordoned)
-
-    scenario = make_cordon_ahead_scenario(hook).run()
-    assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    cordons = scenario.find_events("cordon")
-    assert [(e.node, e.data["node"]) for e in cordons] == [("node-4", "node-2"), ("node-4", "node-4")]
-    assert set(cordoned_in_hold[0]) == {"node-2", "node-4"}
-    assert cordoned_in_hold[-1] == ("node-2",)
-    assert not any(node.unschedulable for node in scenario.world.nodes.values())
-    assert count_cordons(scenario, "node-2") == 1
-
-
-def test_abort_reports_node_cordoned_ahead() -> None:
-    hook = trigger_once(at_step(NodeStep.HOLD), lambda s: s.send_command(CommandKind.ABORT))
-    run = make_cordon_ahead_scenario(hook, replace(FAST_OPTIONS, hold=Hold(HoldKind.ASK))).run().state.run
-    assert set(run.cordoned) == {"node-4", "node-2"}
-    assert list_advice(run) == ["zktui resume run-1", "kubectl uncordon node-4 node-2"]
-
-
 def test_abort_reports_remaining_autoscaler_annotations() -> None:
     hook = trigger_once(at_step(NodeStep.HOLD), lambda s: s.send_command(CommandKind.ABORT))
     options = replace(FAST_OPTIONS, hold=Hold(HoldKind.ASK), keep_node=True)
@@ -97,15 +73,28 @@ def test_abort_reports_remaining_autoscaler_annotations() -> None:
     assert f"{DO_NOT_DISRUPT}-" in command.split() and RUN_KEY not in command
 
 
-def test_no_cordon_ahead_when_option_is_off() -> None:
-    scenario = make_cordon_ahead_scenario(options=replace(FAST_OPTIONS, cordon_ahead=False)).run()
-    assert scenario.state.run.status is RunStatus.DONE
-    assert all(event.data["node"] == event.node for event in scenario.find_events("cordon"))
+@pytest.mark.parametrize("is_reply_lost", [False, True])
+def test_early_cordon_of_an_earlier_release_is_lifted_until_its_turn(is_reply_lost) -> None:
+    scenario = make_scenario(TWO_NODES)
+    world = scenario.world
+    later = world.to_api_node(world.nodes["node-2"])
+    early_cordon = CordonNode(later, unschedulable=True, annotations={RUN_KEY: "run-1"})
+    scenario.first_engine.apply_change(early_cordon)
+    first, second = scenario.state.run.nodes
+    scenario.state = scenario.state.with_nodes((first, replace(second, cordoned_by_us=True)))
+    lose_cordon_reply(scenario, lambda _: is_reply_lost, lambda apply: apply())
+
+    scenario.run()
+
+    assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
+    changes = [f"{e.kind} {e.data['node']}" for e in scenario.first_engine.journal if "unschedulable" in e.data]
+    assert changes == ["uncordon node-2", "cordon node-4", "uncordon node-4", "cordon node-2", "uncordon node-2"]
+    assert not scenario.find_events("note", "early-cordon-removed")
 
 
 @pytest.mark.parametrize("name", ["node-2", "node-4"])
 def test_lost_cordon_reply_is_resolved_by_run_id_annotation(name: str) -> None:
-    scenario = make_cordon_ahead_scenario()
+    scenario = make_scenario(TWO_NODES)
     lose_cordon_reply(scenario, lambda c: c.unschedulable and c.node.name == name, lambda apply: apply())
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
@@ -116,7 +105,7 @@ def test_lost_cordon_reply_is_resolved_by_run_id_annotation(name: str) -> None:
 
 
 def test_lost_uncordon_reply_is_not_reported_as_external_uncordon() -> None:
-    scenario = make_cordon_ahead_scenario()
+    scenario = make_scenario(TWO_NODES)
     lose_cordon_reply(scenario, lambda c: not c.unschedulable and c.node.name == "node-4", lambda apply: apply())
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
@@ -128,7 +117,7 @@ def test_lost_uncordon_reply_is_not_reported_as_external_uncordon() -> None:
 @pytest.mark.parametrize("name", ["node-2", "node-4"])
 def test_external_cordon_is_not_claimed_after_lost_reply(name: str) -> None:
     """The run's cordon was never applied. An external one arrived at the same moment, without a run ID."""
-    scenario = make_cordon_ahead_scenario(auto_resume()) if name == "node-2" else make_scenario((name,), auto_resume())
+    scenario = make_scenario(TWO_NODES, auto_resume()) if name == "node-2" else make_scenario((name,), auto_resume())
     lose_cordon_reply(
         scenario, lambda c: c.unschedulable and c.node.name == name, lambda apply: cordon_externally(scenario, name)
     )
@@ -139,33 +128,6 @@ def test_external_cordon_is_not_claimed_after_lost_reply(name: str) -> None:
     assert scenario.state.run.cordoned == ()
 
 
-def test_cordon_ahead_undone_externally_is_not_repeated_until_node_is_drained() -> None:
-    scenario = make_cordon_ahead_scenario(
-        trigger_once(at_step(NodeStep.DRAIN), lambda s: uncordon_externally(s, "node-2"))
-    ).run()
-    assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    assert scenario.find_events("note", "early-cordon-removed", names="node-2")
-    assert count_cordons(scenario, "node-2") == 2 and not scenario.world.nodes["node-2"].unschedulable
-
-
-def test_deleted_node_cordoned_ahead_needs_no_uncordon() -> None:
-    hook = trigger_once(at_step(NodeStep.DRAIN), lambda s: s.delete_node("node-2", replaced=True))
-    scenario = make_cordon_ahead_scenario(combine_hooks(hook, auto_resume())).run()
-    assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    assert scenario.state.run.cordoned == ()
-    assert not scenario.world.nodes["node-2"].unschedulable and scenario.world.nodes["node-2"].version == 99
-
-
-def test_user_can_uncordon_node_cordoned_ahead() -> None:
-    def hook(s: Scenario) -> None:
-        if s.step is NodeStep.DRAIN and not s.find_events("uncordon"):
-            s.send_uncordon("node-2")
-
-    scenario = make_cordon_ahead_scenario(hook).run()
-    assert scenario.state.run.status is RunStatus.DONE
-    assert scenario.find_events("uncordon", unschedulable=False)[0].data["node"] == "node-2"
-
-
 @pytest.mark.parametrize("name", ["node-4", "node-2"])
 def test_run_id_annotation_is_present_exactly_while_cordoned(name: str) -> None:
     states: list[tuple[bool, str]] = []
@@ -174,7 +136,7 @@ def test_run_id_annotation_is_present_exactly_while_cordoned(name: str) -> None:
         node = s.world.nodes[name]
         states.append((node.unschedulable, node.annotations.get(RUN_KEY, "")))
 
-    make_cordon_ahead_scenario(hook).run()
+    make_scenario(TWO_NODES, hook).run()
     assert set(states) == {(False, ""), (True, "run-1")}
 
 
