@@ -12,9 +12,11 @@ from zktui.demo.controllers.scheduler_filters import (
     FilterFailure,
     NodeInfo,
     find_anti_affinity_domains,
+    find_spread_limits,
     run_filters,
     sum_requests,
 )
+from zktui.demo.controllers.scheduler_scores import find_preferred_nodes
 from zktui.demo.storage.store import deep_copy
 from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import (
@@ -41,7 +43,10 @@ class _UnusableClaim(NamedTuple):
 
 
 class Scheduler(Controller):
-    """Binds each pending pod to the feasible node with the fewest pods, then the least requested CPU, then by name."""
+    """Binds each pending pod to the feasible node that best suits its preferred pod affinities and spread.
+
+    Among equals, it chooses by the fewest pods, then by the least requested CPU, then by name.
+    """
 
     watched_resources: ClassVar[frozenset[str]] = frozenset(
         {"pods", "nodes", "persistentvolumeclaims", "persistentvolumes"}
@@ -68,17 +73,26 @@ class Scheduler(Controller):
         node_infos = self._build_node_infos(nodes)
         volumes = self._get_volumes(pod)
         excluded_domains = find_anti_affinity_domains(pod, node_infos)
+        spread_limits = find_spread_limits(pod, node_infos)
         failures: list[FilterFailure] = []
         feasible: list[NodeInfo] = []
         for node_info in node_infos:
-            failure = run_filters(pod, node_info, node_infos, volumes=volumes, excluded_domains=excluded_domains)
+            failure = run_filters(
+                pod,
+                node_info,
+                node_infos,
+                volumes=volumes,
+                excluded_domains=excluded_domains,
+                spread_limits=spread_limits,
+            )
             if failure is None:
                 feasible.append(node_info)
             else:
                 failures.append(failure)
 
         if feasible:
-            self._bind(pod, min(feasible, key=_rank_node))
+            preferred = find_preferred_nodes(pod, feasible, node_infos)
+            self._bind(pod, min(preferred, key=_rank_node))
         else:
             self._mark_unschedulable(pod, format_fit_error(len(nodes), failures))
 

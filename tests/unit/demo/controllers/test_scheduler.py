@@ -136,7 +136,7 @@ def test_anti_affinity_terms_are_read_once_per_pod_not_per_node(monkeypatch: pyt
         queried.append(pod["metadata"]["name"])
         return []
 
-    monkeypatch.setattr(scheduler_filters, "_get_required_terms", get_required_terms)
+    monkeypatch.setattr(scheduler_filters, "get_required_terms", get_required_terms)
     cluster.add_pod("zk-0")
     assert cluster.schedule("zk-0") == "node-10"
     assert {queried.count(f"other-{number}") for number in range(10)} == {1}
@@ -239,3 +239,95 @@ def test_tolerations():
     assert is_tolerated(taint, [{"key": "a", "value": "1"}])
     assert not is_tolerated(taint, [{"key": "a", "value": "2"}])
     assert not is_tolerated(taint, [{"key": "a", "operator": "Exists", "effect": "NoSchedule"}])
+
+
+ZK_LABELS = {"app": "zk"}
+ZK_TERM = {"labelSelector": {"matchLabels": ZK_LABELS}, "topologyKey": "kubernetes.io/hostname"}
+
+
+def make_spread(**fields: Any) -> list[JsonObject]:
+    return [{**ZK_TERM, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", **fields}]
+
+
+def make_preference(affinity_type: str) -> JsonObject:
+    preference = {"weight": 1, "podAffinityTerm": ZK_TERM}
+    return {affinity_type: {"preferredDuringSchedulingIgnoredDuringExecution": [preference]}}
+
+
+def make_cluster_with_cordoned_empty_node() -> SchedulerHarness:
+    cluster = SchedulerHarness(nodes=2)
+    cluster.add_pod("zk-0", ZK_LABELS, nodeName="node-1")
+    cluster.cordon("node-2")
+    taint = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
+    cluster.store.modify("nodes", "", "node-2", lambda node: node["spec"].update(taints=[taint]))
+    return cluster
+
+
+@pytest.mark.parametrize(
+    ("fields", "expected"),
+    [
+        ({}, None),
+        ({"topologyKey": "disk"}, None),
+        ({"maxSkew": 2}, "node-1"),
+        ({"whenUnsatisfiable": "ScheduleAnyway"}, "node-1"),
+        ({"nodeTaintsPolicy": "Honor"}, "node-1"),
+        ({"nodeTaintsPolicy": "Honor", "minDomains": 2}, None),
+        ({"matchLabelKeys": ["revision"]}, "node-1"),
+        ({"labelSelector": {}}, "node-1"),
+    ],
+    ids=str,
+)
+def test_spread_beside_cordoned_empty_node(fields: JsonObject, expected: str | None):
+    cluster = make_cluster_with_cordoned_empty_node()
+    cluster.add_pod("zk-1", {**ZK_LABELS, "revision": "new"}, topologySpreadConstraints=make_spread(**fields))
+    assert cluster.schedule("zk-1") == expected
+
+
+@pytest.mark.parametrize(("fields", "expected"), [({}, "node-1"), ({"nodeAffinityPolicy": "Ignore"}, None)])
+def test_spread_leaves_out_unselected_nodes_by_default(fields: JsonObject, expected: str | None):
+    cluster = make_cluster_with_cordoned_empty_node()
+    cluster.add_pod("zk-1", ZK_LABELS, nodeSelector={"disk": "hdd"}, topologySpreadConstraints=make_spread(**fields))
+    assert cluster.schedule("zk-1") == expected
+
+
+def test_spread_does_not_count_terminating_pod():
+    cluster = make_cluster_with_cordoned_empty_node()
+    cluster.add_pod("zk-1", ZK_LABELS, topologySpreadConstraints=make_spread())
+    assert cluster.schedule("zk-1") is None
+    assert "1 node(s) didn't match pod topology spread constraints," in cluster.unschedulable_message("zk-1")
+    cluster.store.delete("pods", "default", "zk-0")
+    assert cluster.store.get("pods", "default", "zk-0")["metadata"]["deletionTimestamp"]
+    assert cluster.schedule("zk-1") == "node-1"
+
+
+def test_required_spread_needs_topology_label():
+    cluster = SchedulerHarness()
+    cluster.add_pod("zk-0", ZK_LABELS, topologySpreadConstraints=make_spread(topologyKey="rack"))
+    assert cluster.schedule("zk-0") is None
+    assert "spread constraints (missing required label)" in cluster.unschedulable_message("zk-0")
+
+
+@pytest.mark.parametrize(
+    ("existing", "incoming", "expected"),
+    [
+        ({}, {}, "node-1"),
+        ({}, {"affinity": make_preference("podAntiAffinity")}, "node-2"),
+        ({"affinity": make_preference("podAntiAffinity")}, {}, "node-2"),
+        ({}, {"topologySpreadConstraints": make_spread(whenUnsatisfiable="ScheduleAnyway")}, "node-2"),
+    ],
+    ids=["no preference", "own anti-affinity", "existing pod's anti-affinity", "soft spread"],
+)
+def test_preference_outweighs_pod_count(existing: JsonObject, incoming: JsonObject, expected: str):
+    cluster = SchedulerHarness(nodes=2)
+    cluster.add_pod("zk-0", ZK_LABELS, nodeName="node-1", **existing)
+    cluster.add_pod("a", nodeName="node-2")
+    cluster.add_pod("b", nodeName="node-2")
+    cluster.add_pod("zk-1", ZK_LABELS, **incoming)
+    assert cluster.schedule("zk-1") == expected
+
+
+def test_preferred_affinity_draws_pod_to_its_peer():
+    cluster = SchedulerHarness()
+    cluster.add_pod("zk-0", ZK_LABELS, nodeName="node-3")
+    cluster.add_pod("client", affinity=make_preference("podAffinity"))
+    assert cluster.schedule("client") == "node-3"
