@@ -62,6 +62,8 @@ class Outage:
     """The epoch increase across the outage, which is the number of elections held during it."""
     open: bool = False
     """Whether the outage was still in progress at the last sample."""
+    survivors: int = 0
+    """The number of pods that were serving just before the outage, and served again after it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -205,7 +207,13 @@ def _build_outage(samples: Sequence[Sample], first: int, end: int, members: int)
         serving_before=samples[first - 1].serving if first else 0,
         epochs=max(after) - max(before) if before and after else 0,
         open=_is_unavailable(samples[end], members),
+        survivors=len(_list_serving_pods(samples[:first][-1:]) & _list_serving_pods(samples[end:])),
     )
+
+
+def _list_serving_pods(samples: Sequence[Sample]) -> set[tuple[str, str]]:
+    """Return the names and UIDs of the pods that serve in any of the samples."""
+    return {(name, reply.uid) for sample in samples for name, reply in sample.members.items() if reply.is_serving}
 
 
 def _find_healthy_since(samples: Sequence[Sample], members: int) -> float | None:

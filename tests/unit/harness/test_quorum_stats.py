@@ -124,3 +124,13 @@ def test_writes_are_durable_only_if_every_member_was_checked(
 def test_stats_round_trip_through_dict() -> None:
     stats = summarize(make_samples("Lff", "---", "fLf", uids={2: "second"}, epochs={2: 2}))
     assert msgspec.convert(stats.to_dict(), QuorumStats) == stats
+
+
+def test_survivors_exclude_replaced_pod_and_include_late_follower() -> None:
+    (outage,) = summarize(make_samples("Lff", ".--", "fL-", "fLf", uids={2: "second"})).episodes
+    assert outage.survivors == 2
+
+
+def test_survivors_exclude_member_that_was_already_down() -> None:
+    (outage,) = summarize(make_samples("Lf-", ".--", "fLf", uids={2: "second"})).episodes
+    assert outage.survivors == 1
