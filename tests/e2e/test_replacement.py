@@ -23,7 +23,7 @@ RULES = {
     "default limit": ([make_object("LimitRange", limits=[{"type": "Container", "default": {"cpu": "1m"}}])], "stop"),
     "minimum": ([make_object("LimitRange", limits=[{"type": "Pod", "min": {"cpu": "9", "memory": "9Gi"}}])], "stop"),
     "quota that demands limits": ([make_object("ResourceQuota", hard={"limits.cpu": "99"})], "stop"),
-    "overdrawn quota": ([make_object("ResourceQuota", hard={"pods": "2"})], "warn"),
+    "overdrawn quota": ([make_object("ResourceQuota", hard={"pods": "2"})], "stop"),
     "full quota": ([make_object("ResourceQuota", hard={"pods": "3"})], None),
     "policy for users": (
         [
@@ -62,6 +62,22 @@ def test_rule_that_was_added_later(live_cluster, tmp_path, objects, level):
     finally:
         run_kubectl(live_cluster, "delete", "-f", str(path))
         wait_for("the rule to end", lambda: is_pod_admitted(live_cluster))
+
+
+@pytest.mark.parametrize("memory", ["2Gi", "8Gi"], ids=["later member", "first member"])
+def test_rollout_that_outgrows_the_quota_changes_nothing(live_cluster, memory):
+    def read(name, path):
+        return live_cluster.kubectl("get", name, "-o", f"jsonpath={{{path}}}").out
+
+    generation = read("statefulset/zk", ".metadata.generation")
+    run_kubectl(live_cluster, "create", "quota", "added", "--hard=requests.memory=5Gi")
+    try:
+        wait_for("the quota's usage", lambda: read("quota/added", ".status.used"))
+        result = live_cluster.zktui("set-resources", f"--requests=memory={memory}", f"--limits=memory={memory}", "-y")
+        assert result.code == 3 and "quota added limits" in result.out + result.err, result
+        assert read("statefulset/zk", ".metadata.generation") == generation
+    finally:
+        run_kubectl(live_cluster, "delete", "quota", "added")
 
 
 def test_new_content_of_a_config_map_warns_and_a_new_label_does_not(live_cluster):

@@ -126,6 +126,7 @@ GROUPS: dict[str, dict[str, str]] = {
         "maintenance/planner/pdb_deadlock.py": WHOLE_MODULE,
         "maintenance/planner/work_checks.py": r"_check_control_plane",
         "maintenance/snapshot/admission.py": WHOLE_MODULE,
+        "maintenance/snapshot/quotas.py": WHOLE_MODULE,
         "maintenance/snapshot/dependencies.py": WHOLE_MODULE,
         "maintenance/snapshot/paths.py": WHOLE_MODULE,
         "maintenance/snapshot/placement.py": WHOLE_MODULE,

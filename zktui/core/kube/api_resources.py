@@ -22,6 +22,7 @@ NODES = ApiResource(CORE_API, "nodes", namespaced=False)
 CLAIMS = ApiResource(CORE_API, "persistentvolumeclaims")
 VOLUMES = ApiResource(CORE_API, "persistentvolumes", namespaced=False)
 PODS = ApiResource(CORE_API, "pods")
+QUOTAS = ApiResource(CORE_API, "resourcequotas")
 SERVICES = ApiResource(CORE_API, "services")
 
 CONTROLLER_REVISIONS = ApiResource(APPS_API, "controllerrevisions")

@@ -20,14 +20,16 @@ CONFIG_MAP_CHANGED_CODE = "configmap-changed"
 def list_admissions(
     snapshot: ClusterSnapshot, ensemble: Ensemble, facts: RestartFacts, pods: Sequence[Pod], restart: Restart
 ) -> list[Admission]:
-    """Return the distinct results of the dry runs that concern these pods."""
+    """Return the distinct results of the dry runs that concern these pods, if they are replaced in order."""
+    replaced: list[str] = []
     admissions: list[Admission] = []
     for pod in pods:
         group = ensemble.get_owner_group(pod)
         if group.key not in facts.admissions:
             continue
         if gets_newest_template(snapshot, group, pod, restart):
-            admissions.append(facts.admissions[group.key])
+            replaced.append(pod.name)
+            admissions.append(facts.admissions[group.key].apply_quotas(replaced))
         else:
             admissions.append(Admission(AdmissionStatus.UNKNOWN, "a partition holds the member at an older template"))
     return list(dict.fromkeys(admissions))

@@ -9,19 +9,21 @@ from __future__ import annotations
 import asyncio
 import enum
 import re
-from decimal import Decimal
+from collections.abc import Sequence
 
 from msgspec import Struct
 
 from zktui.core.interfaces import DynamicClient, KubeClient, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.api_resources import (
     PODS,
+    QUOTAS,
     STATEFULSETS,
 )
 from zktui.core.kube.objects import POD_NAME_LABEL
-from zktui.core.kube.quantity import parse_quantity
 from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
+from zktui.maintenance.snapshot.cluster_snapshot import gather_by_key
+from zktui.maintenance.snapshot.quotas import QuotaForecast, forecast_quota, parse_exceeded_quota
 
 ADMISSION_TIMEOUT = 15.0
 """The time limit in seconds. By default, the API server reports a webhook that does not answer after 10 s."""
@@ -38,7 +40,6 @@ _BUILT_IN_REFUSAL_PATTERN = re.compile(
     r"|no PriorityClass with name "
 )
 """Matches the start of the refusals that do not depend on who creates the pod."""
-_FULL_QUOTA_PATTERN = re.compile(r"exceeded quota: .*, used: (?P<used>\S+), limited: (?P<limited>\S+)")
 _WEBHOOK_PATTERN = re.compile(r'admission webhook "[^"]*" denied the request|failed calling webhook')
 
 
@@ -56,6 +57,15 @@ class AdmissionStatus(enum.Enum):
 class Admission(Struct, frozen=True):
     status: AdmissionStatus
     reason: str = ""
+    quotas: tuple[QuotaForecast, ...] = ()
+    """The quotas that may still refuse an admitted pod, depending on which members are replaced."""
+
+    def apply_quotas(self, pod_names: Sequence[str]) -> Admission:
+        """Return the result of replacing these pods in this order."""
+        for quota in self.quotas:
+            if reason := quota.overrun_reason(pod_names):
+                return Admission(AdmissionStatus.REFUSED, _shorten(reason))
+        return Admission(self.status, self.reason)
 
 
 class TemplateChange(Struct, frozen=True):
@@ -71,18 +81,18 @@ NO_CHANGE = TemplateChange()
 
 
 async def try_admission(
-    cluster: KubeClient, objects: DynamicClient, group: Ensemble, pod_name: str, change: TemplateChange
+    cluster: KubeClient, objects: DynamicClient, group: Ensemble, pod_names: Sequence[str], change: TemplateChange
 ) -> Admission:
-    """Test the replacement of this existing pod of a StatefulSet. Changes nothing, and never raises."""
+    """Test the replacement of these existing pods of a StatefulSet. Changes nothing, and never raises."""
     try:
         async with asyncio.timeout(ADMISSION_TIMEOUT):
-            return await _try_admission(cluster, objects, group, pod_name, change)
+            return await _try_admission(cluster, objects, group, pod_names, change)
     except TimeoutError:
         return Admission(AdmissionStatus.UNKNOWN, f"no response in {ADMISSION_TIMEOUT:g}s")
 
 
 async def _try_admission(
-    cluster: KubeClient, objects: DynamicClient, group: Ensemble, pod_name: str, change: TemplateChange
+    cluster: KubeClient, objects: DynamicClient, group: Ensemble, pod_names: Sequence[str], change: TemplateChange
 ) -> Admission:
     # A denied attempt to create a pod raises alarms.
     access = await cluster.check_access("create", "pods", group.namespace)
@@ -99,8 +109,40 @@ async def _try_admission(
         return Admission(AdmissionStatus.UNKNOWN, failure_reason(owner))
 
     template = change.template or get_mapping(owner.value, "spec", "template")
-    pod = build_replacement_pod(owner.value, template, pod_name)
-    return classify_admission(await objects.create(PODS, pod, dry_run=True))
+    pod = build_replacement_pod(owner.value, template, pod_names[0])
+    reply = await objects.create(PODS, pod, dry_run=True)
+
+    # The quota is the last rule that is applied, so a pod that exceeds it has passed all others.
+    exceeded = parse_exceeded_quota(_strip_subject(reply.message)) if isinstance(reply, Rejection) else None
+    admission = classify_admission(reply)
+    if exceeded is None and admission.status is not AdmissionStatus.ADMITTED:
+        return admission
+
+    # A quota with room for one more pod passes the dry run, but may have no room for the growth of all members.
+    quotas = await _list_quotas(cluster, objects, group.namespace) if change != NO_CHANGE else ()
+    if exceeded is None and not quotas:
+        return admission
+
+    old_specs: dict[str, Unstructured] = {}
+    old_pods = await gather_by_key({name: objects.read(PODS, group.namespace, name) for name in pod_names})
+    for name, old_pod in old_pods.items():
+        if not isinstance(old_pod, Success):
+            return Admission(AdmissionStatus.UNKNOWN, f"the quota usage of {name}: {failure_reason(old_pod)}")
+        old_specs[name] = get_mapping(old_pod.value, "spec")
+
+    forecasts = exceeded.forecast(old_specs) if exceeded is not None else []
+    for quota in quotas:
+        forecasts += forecast_quota(quota, old_specs, get_mapping(template, "spec"))
+    return Admission(AdmissionStatus.ADMITTED, quotas=tuple(forecasts))
+
+
+async def _list_quotas(cluster: KubeClient, objects: DynamicClient, namespace: str) -> tuple[Unstructured, ...]:
+    """Return the namespace's ResourceQuotas, if the user may list them. zktui's roles do not allow it."""
+    access = await cluster.check_access("list", "resourcequotas", namespace)
+    if not isinstance(access, Success) or not access.value:
+        return ()
+    quotas = await objects.list(QUOTAS, namespace)
+    return quotas.value if isinstance(quotas, Success) else ()
 
 
 def build_replacement_pod(statefulset: Unstructured, template: Unstructured, name: str) -> Unstructured:
@@ -141,34 +183,20 @@ def classify_admission(reply: Reply[Unstructured]) -> Admission:
     if reply.reason == "AlreadyExists":
         return Admission(AdmissionStatus.ADMITTED)
 
-    message = reply.message
-    if subject := _SUBJECT_PATTERN.match(message):
-        message = message[subject.end() :]
-        if subject[0].endswith("["):
-            message = message.removesuffix("]")
-
+    message = _strip_subject(reply.message)
     if _BUILT_IN_REFUSAL_PATTERN.match(message):
         return Admission(AdmissionStatus.REFUSED, _shorten(message))
-    if _is_quota_merely_full(message):
-        return Admission(AdmissionStatus.ADMITTED)
-    if subject or _WEBHOOK_PATTERN.search(message):
+    if _SUBJECT_PATTERN.match(reply.message) or _WEBHOOK_PATTERN.search(message):
         return Admission(AdmissionStatus.DOUBTFUL, _shorten(message))
     return Admission(AdmissionStatus.UNKNOWN, _shorten(message))
 
 
-def _is_quota_merely_full(message: str) -> bool:
-    """Return whether the quota lacks room only because the old pod still counts, and is not overdrawn already."""
-    quota = _FULL_QUOTA_PATTERN.match(message)
-    if quota is None:
-        return False
-    used = _parse_amounts(quota["used"])
-    limits = _parse_amounts(quota["limited"])
-    return all(amount <= limits.get(resource, 0) for resource, amount in used.items())
-
-
-def _parse_amounts(text: str) -> dict[str, Decimal]:
-    pairs = re.findall(r"([^,=]{1,400})=([^,]+)", text)
-    return {resource: parse_quantity(amount) or Decimal(0) for resource, amount in pairs}
+def _strip_subject(message: str) -> str:
+    subject = _SUBJECT_PATTERN.match(message)
+    if subject is None:
+        return message
+    reason = message[subject.end() :]
+    return reason.removesuffix("]") if subject[0].endswith("[") else reason
 
 
 def _shorten(message: str) -> str:

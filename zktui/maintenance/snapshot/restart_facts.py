@@ -132,17 +132,18 @@ async def _read_admissions(
     if objects is None:
         return {}
 
-    async def test(pod: Pod) -> Admission:
+    async def test(pods: list[Pod]) -> Admission:
         if clients.read_only:
             return Admission(AdmissionStatus.NOT_ALLOWED, "changes are disabled")
-        return await try_admission(clients.cluster, objects, ensemble.get_owner_group(pod), pod.name, change)
+        names = [pod.name for pod in pods]
+        return await try_admission(clients.cluster, objects, ensemble.get_owner_group(pods[0]), names, change)
 
-    examples: dict[EnsembleKey, Pod] = {}
+    pods_by_group: dict[EnsembleKey, list[Pod]] = {}
     for pod in snapshot.get_member_pods(ensemble):
         group = ensemble.get_owner_group(pod)
         if group.is_statefulset and not pod.is_terminating:
-            examples.setdefault(group.key, pod)
-    return await gather_by_key({key: test(pod) for key, pod in examples.items()})
+            pods_by_group.setdefault(group.key, []).append(pod)
+    return await gather_by_key({key: test(pods) for key, pods in pods_by_group.items()})
 
 
 async def _inspect_containers(
