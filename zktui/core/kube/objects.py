@@ -269,6 +269,7 @@ class Pod(Struct, frozen=True):
     """The headless Service under which the pod has a DNS name."""
     other_ips: tuple[str, ...] = ()
     """In a dual-stack cluster, the address of the other IP family."""
+    finalizers: tuple[str, ...] = ()
 
     @property
     def has_log(self) -> bool:
@@ -296,6 +297,11 @@ class Pod(Struct, frozen=True):
     @property
     def is_terminating(self) -> bool:
         return self.deleting_since is not None
+
+    @property
+    def is_held_by_finalizer(self) -> bool:
+        """Whether only finalizers delay the deletion. The kubelet sets the grace period to 0 once the pod stops."""
+        return self.is_terminating and self.deletion_grace == 0 and bool(self.finalizers)
 
     @property
     def is_finished(self) -> bool:

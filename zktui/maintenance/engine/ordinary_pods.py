@@ -25,7 +25,6 @@ from zktui.util.text import format_count
 
 NAME_AFTER = 30.0
 """The seconds for which a pod holds up the drain before it is named, and between two such lines."""
-_SLOW_POD_CODE = "slow-pod"
 _BUDGET_OUTCOMES = (EvictionOutcome.BLOCKED_BY_PDB, EvictionOutcome.MULTIPLE_PDBS)
 
 
@@ -147,10 +146,10 @@ def _is_held_by_budget(ctx: StepContext, pod: PodRun) -> bool:
 
 def _describe_wait(ctx: StepContext, remaining: list[PodRun]) -> None:
     """Count the remaining pods, and name the one that matters most once it has held up the drain."""
-    pod = min(remaining, key=lambda pod: (not pod.gates, pod.step is PodStep.TERMINATING))
+    pod = min(remaining, key=lambda pod: (not pod.gates, pod.step is PodStep.TERMINATING, not pod.is_held_by_finalizer))
     more = f" and {format_count(len(remaining) - 1, 'more pod')}" if len(remaining) > 1 else ""
     text = f"Still waiting for {pod.key.qualified_name}{more}: {_describe_state(ctx, pod)}"
-    reason = PauseReason(_SLOW_POD_CODE, pod.key.uid, text)
+    reason = PauseReason(sent_evictions.SLOW_POD_CODE, pod.key.uid, text)
 
     key = WaitKey(Awaited.ORDINARY_PODS, ctx.node.name)
     is_member_leaving = any(other.member and other.step is PodStep.TERMINATING for other in ctx.node.pods)
@@ -158,7 +157,7 @@ def _describe_wait(ctx: StepContext, remaining: list[PodRun]) -> None:
         ctx.start_wait(key)  # The pod is not what holds up the drain.
         return
     if ctx.get_wait_time(key) >= NAME_AFTER and ctx.mark_reported(reason):
-        ctx.note(_SLOW_POD_CODE, text, pod.key)
+        ctx.note(sent_evictions.SLOW_POD_CODE, text, pod.key)
         ctx.start_wait(key)
 
     is_named = reason in ctx.state.pause.reported_reasons

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from zktui.core.advice import command_hints
+from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.maintenance.engine.finish import fail_on_timeout, fail_run
@@ -13,12 +14,15 @@ from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.model.run import NO_REJECTION, EvictionRejection, JournalKind, PodRun, PodStep
 from zktui.maintenance.snapshot.drain_filters import check_delete_timeout
 from zktui.maintenance.state.effects import EvictPod
-from zktui.maintenance.state.run_state import StepContext, find_node, find_pod
+from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node, find_pod
 from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.text import format_duration
 
 GRACE_MARGIN = 30.0
 """Seconds beyond its grace period after which a terminating pod is overdue."""
+NAME_FINALIZER_AFTER = 15.0
+"""Seconds of a server's termination after which the journal names a finalizer that holds it."""
+SLOW_POD_CODE = "slow-pod"
 
 
 def begin_eviction(ctx: StepContext, pod: PodRun) -> EvictPod:
@@ -128,10 +132,12 @@ def _track_termination(ctx: StepContext, pod: PodRun) -> None:
     node = find_node(ctx.snapshot, ctx.node.name)
     is_node_down = node is not None and node.ready is not True
     node_hint = f": {ctx.node.name} is NotReady" if is_node_down else ""
-    ctx.update_pod(pod.key.uid, note=f"terminating{node_hint}")
-    ctx.set_message(f"{ctx.name_pod(pod.key)} is terminating{node_hint}")
-
     observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
+    finalizer_hint = format_finalizer_hint(observed)
+    hint = finalizer_hint or node_hint
+    ctx.update_pod(pod.key.uid, note=f"terminating{hint}", is_held_by_finalizer=bool(finalizer_hint))
+    ctx.set_message(f"{ctx.name_pod(pod.key)} is terminating{hint}")
+
     if observed is not None and not pod.member:
         finding = check_delete_timeout(observed, ctx.run.plan.options, ctx.timestamp)
         if finding is not None:
@@ -143,15 +149,19 @@ def _track_termination(ctx: StepContext, pod: PodRun) -> None:
     if grace is None:
         grace = observed.spec.grace_period if observed is not None else 30
     waited = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.key.uid))
+    if pod.is_server and finalizer_hint and waited >= NAME_FINALIZER_AFTER:
+        text = f"Still waiting for {ctx.name_pod(pod.key)}: terminating{finalizer_hint}"
+        if ctx.mark_reported(PauseReason(SLOW_POD_CODE, pod.key.uid, text)):
+            ctx.note(SLOW_POD_CODE, text, pod.key)
     if waited > grace + GRACE_MARGIN:
         reason = (
             f"{ctx.name_pod(pod.key)} is still terminating after {format_duration(waited)} (grace period "
-            f"{format_duration(grace)}){node_hint}"
+            f"{format_duration(grace)}){hint}"
         )
         _mark_overdue(ctx, pod, reason, is_node_down=is_node_down)
 
     name = ctx.name_pod(pod.key) if pod.member else pod.key.qualified_name
-    fail_on_pod_timeout(ctx, pod, f"for {name} to terminate")
+    fail_on_pod_timeout(ctx, pod, f"for {name} to terminate{finalizer_hint}")
 
 
 def _mark_overdue(ctx: StepContext, pod: PodRun, reason: str, *, is_node_down: bool) -> None:

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from zktui.core.discovery.workloads import build_pod_ensemble
+from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.gates.phrases import describe_mode
@@ -238,7 +239,7 @@ def _find_shortfall(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) 
 def _not_serving_reason(ctx: StepContext, pod: Pod, tracker: ReplacementTracker, min_ready: float) -> str:
     """Return why the pod does not count as serving, or "" if it does."""
     if pod.is_terminating:
-        return "terminating"
+        return f"terminating{format_finalizer_hint(pod)}"
     if not pod.node:
         return f"Pending: {pod.message}" if pod.message else "Pending"
     if not pod.ready:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod
@@ -80,7 +81,7 @@ def describe_missing_members(
         if member.pod.uid == pod.uid:
             continue
         if member not in voters.members:
-            missing[member.pod.name] = "is terminating"
+            missing[member.pod.name] = f"is terminating{format_finalizer_hint(member.pod)}"
         elif not member.report.is_serving(now):
             state = describe_mode(member.report, now) if member.pod.node else "Pending"
             missing[member.pod.name] = f"is {state}"

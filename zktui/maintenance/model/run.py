@@ -181,6 +181,7 @@ class PodRun(Struct, frozen=True):
     """Whether the run was stopped at some time between this pod's eviction and its rejoin."""
     is_late: bool = False
     """Whether a resume was the first to list the pod, so that it may have arrived after the node was drained."""
+    is_held_by_finalizer: bool = False
 
     @property
     def is_server(self) -> bool:

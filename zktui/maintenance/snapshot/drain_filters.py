@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from msgspec import Struct
 
 from zktui.core.discovery.detect import KEEPER_REASON, runs_keeper
+from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.labels import Selector, parse_selector
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.overrides import NO_OVERRIDE
@@ -84,7 +85,7 @@ def evaluate_pod(pod: Pod, snapshot: ClusterSnapshot, selector: Selector, option
         text = f"{_format_pod(pod)} has finished ({pod.phase}) and will be deleted"
         findings.append(Finding(FindingLevel.INFO, text, code="finished"))
     if pod.is_terminating:
-        text = f"{_format_pod(pod)} is already terminating. The run waits for it"
+        text = f"{_format_pod(pod)} is already terminating{format_finalizer_hint(pod)}. The run waits for it"
         findings.append(Finding(FindingLevel.INFO, text, code="terminating"))
 
     refused = any(finding.level is FindingLevel.STOP for finding in findings)
@@ -118,7 +119,8 @@ def check_delete_timeout(pod: Pod, options: Options, timestamp: float) -> Findin
     overdue_seconds = int(timestamp - (pod.deleting_since + pod.deletion_grace))
     if overdue_seconds <= limit:
         return None
-    text = f"still terminating {format_duration(overdue_seconds)} after its deletionTimestamp; no longer waiting"
+    overdue = format_duration(overdue_seconds)
+    text = f"still terminating {overdue} after its deletionTimestamp{format_finalizer_hint(pod)}; no longer waiting"
     return Finding(FindingLevel.WARN, text, code="terminating")
 
 

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 
 from zktui.core.advice import command_hints
 from zktui.core.interfaces import NoResponse, Rejection
+from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.managers import find_manager
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.unstructured import Unstructured
@@ -416,7 +417,7 @@ class RollingUpdate:
         if member is None:
             return "the replacement pod was not created"
         if member.pod.uid == old.uid:
-            return "its old pod is terminating"
+            return f"its old pod is terminating{format_finalizer_hint(member.pod)}"
         return self._monitor.describe_absence(member.pod)
 
     def _check_data(self, pod: PodKey, check: DataCheck) -> None:

@@ -10,6 +10,7 @@ from textual.app import ComposeResult
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.interfaces.deltas import SourceKind
+from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.load.history import LoadHistory
 from zktui.core.load.model import NO_LOAD, EnsembleLoad, MemberLoad
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -212,7 +213,7 @@ def _iter_problem_details(
         yield _build_detail(pod.message, Tone.WAITING)
     elif pod.is_terminating and pod.deleting_since is not None:
         elapsed = format_age(view.timestamp - pod.deleting_since)
-        yield _build_detail(f"terminating for {elapsed}", Tone.WAITING)
+        yield _build_detail(f"terminating for {elapsed}{format_finalizer_hint(pod)}", Tone.WAITING)
 
     if config_known and member.server is None and report.mode is not ServerMode.UNKNOWN:
         yield _build_detail("not in the running configuration", Tone.WAITING)

@@ -498,6 +498,25 @@ def test_slow_termination(case, step, gates, actions):
     assert [gate.action.kind for gate in pod.gates if gate.action] == actions
 
 
+@pytest.mark.parametrize("name", ["zk-0", "web-1"])
+@pytest.mark.parametrize("seconds", [10, 41])
+@pytest.mark.parametrize(("grace", "is_named"), [(0, True), (10, False)], ids=["stopped", "still stopping"])
+def test_finalizer_is_named_once_it_holds_the_pod(name, seconds, grace, is_named):
+    case = terminating(name, seconds).pod(name, finalizers=("example.com/backup",), deletion_grace=grace)
+    waiting = case.apply(track_sent_evictions)
+    timed_out = case.given(timeout=9).apply(track_sent_evictions)
+    for text in (waiting.run.message, waiting.node.pods[0].note, timed_out.run.reason):
+        assert ("example.com/backup" in text) is is_named
+
+
+@pytest.mark.parametrize(("seconds", "finalizers", "notes"), [(14, ("a/b",), 0), (15, ("a/b",), 1), (15, (), 0)])
+def test_finalizer_that_holds_a_member_is_journaled_once(seconds, finalizers, notes):
+    ctx = terminating("zk-0", seconds).pod("zk-0", finalizers=finalizers).context
+    track_sent_evictions(ctx)
+    track_sent_evictions(ctx)
+    assert len(list_events(ctx)) == notes
+
+
 def test_overdue_termination_keeps_the_time_at_which_it_became_overdue():
     ctx = OVERDUE.context
     for ctx.now in (NOW, NOW + 1):

@@ -61,6 +61,16 @@ async def test_next_member_waits_for_stabilization_period() -> None:
     assert released_at[0] - released_at[1] >= 20.0 + 7.0
 
 
+async def test_rollout_names_the_finalizer_that_holds_the_old_pod(monkeypatch) -> None:
+    sim = RolloutSimulator()
+    make_pods = sim.make_pods
+    monkeypatch.setattr("tests.unit.operations.rollout.simulator.REPLACE_DELAY", float("inf"))
+    sim.make_pods = lambda: tuple(replace(pod, finalizers=("example.com/backup",)) for pod in make_pods())
+    result, events = await run_rollout(sim)
+    assert "example.com/backup" in result.message
+    assert any("example.com/backup" in event.text for event in events if event.kind is ProgressKind.WAIT)
+
+
 async def test_rollout_blocks_when_member_does_not_rejoin() -> None:
     sim = RolloutSimulator(replacements_start=False)
     result, _ = await run_rollout(sim)

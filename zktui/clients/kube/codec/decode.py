@@ -105,6 +105,7 @@ def decode_pod(item: structs.Pod) -> Pod:
         subdomain=item.spec.subdomain,
         other_ips=tuple(entry.ip for entry in status.pod_ips or () if entry.ip != status.pod_ip),
         init_container=find_unfinished_init_container(item),
+        finalizers=tuple(meta.finalizers or ()),
     )
 
 

@@ -61,6 +61,7 @@ class ObjectMeta(WireStruct):
     labels: StringMap | None = None
     annotations: StringMap | None = None
     owner_references: list[OwnerReference] | None = None
+    finalizers: list[str] | None = None
 
 
 class KubeObject(WireStruct):

@@ -183,7 +183,7 @@ def _iter_replacement_rows(move: Move, headline: Headline) -> Iterator[PageRow]:
     pod = move.pod
     # The run's note is older than the chips, so it is dropped once the member has overtaken it.
     has_overtaken = bool(move.destination) and pod.step is not PodStep.SCHEDULED
-    is_note_current = pod.step.is_deleted and not has_overtaken
+    is_note_current = (pod.step.is_deleted or pod.is_held_by_finalizer) and not has_overtaken
     if pod.note and is_note_current and not pod.gates and not pod.cause:
         yield build_row(WAIT_HEAD, f"{move.label} is {pod.note}", shorten=True)
     elif move.problem and move.problem not in headline.message:
@@ -199,7 +199,7 @@ def _iter_other_pod_rows(node: NodeRun) -> Iterator[PageRow]:
     text = f"{len(pods) - len(remaining)} of {format_count(len(pods), 'other pod')} deleted"
     yield build_row(WAIT_HEAD, text)
 
-    remaining.sort(key=lambda pod: pod.step is PodStep.TERMINATING)
+    remaining.sort(key=lambda pod: (pod.step is PodStep.TERMINATING, not pod.is_held_by_finalizer))
     leaving = [pod for pod in remaining if pod.step is not PodStep.PENDING]
     for pod in leaving[:MAX_OTHER_PODS]:
         note = pod.note or pod.last_reply
