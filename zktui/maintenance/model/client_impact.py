@@ -11,10 +11,12 @@ import enum
 
 from msgspec import Struct
 
-from zktui.util.text import join_names
+from zktui.util.text import format_duration, join_names
 
 LINGERING_WORST_GAP = 3.5
 NOT_LINGERING_WORST_GAP = 23.6
+STALE_ADDRESS_WORST_GAP = 23.8
+"""From whole runs with lingering pods. kazoo keeps the addresses of the pods that earlier evictions deleted."""
 
 PROBE_LIMITS = (
     "Your clients may see longer gaps than zktui's probe. The probe connects through the API server, never to a "
@@ -47,6 +49,16 @@ class ClientImpact(Struct, frozen=True):
     def worst_gap(self) -> float:
         """The longest disconnection in seconds that was measured for one eviction of such a pod."""
         return NOT_LINGERING_WORST_GAP if self.not_lingering else LINGERING_WORST_GAP
+
+    def describe_gap(self) -> str:
+        """State `worst_gap`, and the clients to which it applies."""
+        gap = format_duration(self.worst_gap)
+        if self.not_lingering:
+            return f"Clients that list pod names may be disconnected for about {gap}."
+        return (
+            f"Clients that use a ClusterIP Service or a short connect timeout may be disconnected for about {gap}, "
+            f"and default kazoo clients that list pod names for {format_duration(STALE_ADDRESS_WORST_GAP)}."
+        )
 
     def describe(self) -> str:
         """State which pods linger, and what clients can expect as a result."""

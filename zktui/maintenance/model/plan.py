@@ -148,7 +148,7 @@ class PlannedMember(Struct, frozen=True):
     """The simulated disruptionsAllowed right before the eviction, or None if no PDB covers the member."""
     findings: tuple[Finding, ...] = ()
     connections: int | None = None
-    """The number of client connections that will be cut, according to the member's `srvr`, or None if unreported."""
+    """The number of clients connected to the member itself, according to its `srvr`, or None if unreported."""
     watches: int | None = None
     """The number of watches set through the member, or None if `mntr` is disabled."""
     ephemerals: int | None = None

@@ -67,7 +67,7 @@ def check_sessions(snapshot: ClusterSnapshot, ensemble: Ensemble, impact: Client
         return
     sessions = "has sessions with a timeout of" if is_observed else "allows session timeouts as short as"
     text = (
-        f"Clients may be disconnected for up to {format_duration(impact.worst_gap)}. "
+        f"{impact.describe_gap()} "
         "Sessions with a shorter timeout may expire and lose their ephemeral znodes. "
         f"{ensemble.namespace}/{ensemble.name} {sessions} {format_duration(timeout)}"
     )

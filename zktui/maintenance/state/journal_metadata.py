@@ -71,6 +71,7 @@ def client_impact_to_json(impact: ClientImpact | None) -> JsonValue:
         "lingering": [*impact.lingering],
         "notLingering": [{"pod": name, "message": reason} for name, reason in impact.not_lingering],
         "message": impact.describe(),
+        "gapMessage": impact.describe_gap(),
     }
 
 

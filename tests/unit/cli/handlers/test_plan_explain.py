@@ -16,6 +16,7 @@ from tests.unit.maintenance.plan_helpers import (
 )
 from zktui.cli.handlers.maintain import format_plan, get_plan_exit_code
 from zktui.cli.handlers.plan_json import plan_to_json
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Options, Until
 from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, GateName, Placement, PlanStep, PlanStepKind
 from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
@@ -66,6 +67,15 @@ def test_client_counts_are_pluralized_and_omitted_if_unknown():
 def test_member_without_client_counts_is_not_shown_as_having_none():
     plan = with_member(make_drain_plan(make_world(), ("node-2",)), connections=None, watches=None, ephemerals=None)
     assert "Clients not reported" in format_rows(plan, explain=True)
+
+
+def test_leader_is_shown_to_disconnect_the_clients_of_all_members():
+    plan = make_drain_plan(make_world(), ("node-2",))
+    follower = with_member(plan, mode=ServerMode.FOLLOWER, connections=417)
+    leader = with_member(plan, mode=ServerMode.LEADER, connections=417)
+    assert "417" in format_plan(follower)
+    assert "417" not in format_plan(leader)
+    assert "all members; its own: 417" in " ".join(format_rows(leader, explain=True))
 
 
 def test_session_timeout_is_shown_only_as_a_warning():

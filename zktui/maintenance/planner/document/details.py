@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from zktui.core.kube.objects import PodKey
+from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.client_impact import PROBE_LIMITS
 from zktui.maintenance.model.plan import (
     DrainAction,
@@ -170,7 +171,10 @@ def _describe_clients(member: PlannedMember) -> str:
         (member.ephemerals, "ephemeral znode", "ephemeral znodes"),
     )
     known = (format_count(count, singular, plural) for count, singular, plural in counts if count is not None)
-    return ", ".join(known) or "not reported"
+    own = ", ".join(known) or "not reported"
+    if member.mode is ServerMode.LEADER:
+        return f"the election disconnects those of all members; its own: {own}"
+    return own
 
 
 def _describe_other_pods(node: NodePlan) -> Iterator[Block]:

@@ -95,6 +95,9 @@ def _format_budget(member: PlannedMember, plan: Plan) -> Text:
 
 
 def _format_connections(member: PlannedMember) -> Text:
+    """Format the clients that the eviction disconnects. Every member drops its clients for an election."""
+    if member.mode is ServerMode.LEADER:
+        return "all"
     if member.connections is None:
         return UNKNOWN_CELL if member.mode.is_serving else ""
     return str(member.connections)
