@@ -168,6 +168,27 @@ def test_run_continues_across_api_server_restart(
     assert list_cordoned_nodes(harness) == list_annotated_nodes(harness) == []
 
 
+def test_api_server_restart_is_no_gap_of_the_probe(live_cluster: RealCluster, short_tmp_path: Path) -> None:
+    log = short_tmp_path / "probe.log"
+
+    def read_lines(kind: str) -> list[Any]:
+        lines = (json.loads(line) for line in log.read_text().splitlines() if line.endswith("}"))
+        return [line for line in lines if line["kind"] == kind]
+
+    with start_zktui(live_cluster, log, "probe", "-o", "jsonl") as process:
+        wait_during_run(process, log, "the first totals", lambda: bool(read_lines("felt")))
+        with live_cluster.stop_api_server():
+            time.sleep(20)  # longer than the probe's session timeout
+        before = read_lines("felt")[-1]["operations"]
+        wait_during_run(process, log, "more reads", lambda: read_lines("felt")[-1]["operations"] > before + 100)
+        process.terminate()
+        process.wait(DEADLINE)
+
+    (result,) = read_lines("result")
+    assert result["longestGap"] < 20 <= result["unmeasuredSeconds"], log.read_text()
+    assert [session["expired"] for session in result["sessions"]] == [0, 0, 0], log.read_text()
+
+
 @contextmanager
 def run_pod_on(harness: DrainHarness, node: str, folder: Path) -> Generator[str]:
     """Run a Deployment whose only pod fits only on this node, and yield that pod as `pod/NAME` once it is Ready."""

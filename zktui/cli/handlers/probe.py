@@ -13,7 +13,7 @@ from zktui.cli.handlers.select_ensemble import require_ensembles
 from zktui.cli.handlers.status import wait_for_sync
 from zktui.core.interfaces import ClientProbe, ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.run import JsonValue
-from zktui.maintenance.report.probe_gaps import list_open_gaps
+from zktui.maintenance.report.probe_gaps import describe_unmeasured, list_open_gaps
 from zktui.session import Session
 from zktui.util import terminal
 from zktui.util.errors import EXIT_BLOCKED, EXIT_OK, BlockedError, UsageError, ZktuiError
@@ -37,7 +37,7 @@ class ProbeRequest(Struct, frozen=True):
 
 
 async def run_probe(session: Session, request: ProbeRequest) -> int:
-    """Probe until the time is up or Ctrl-C. Return 0 if operations ran and none failed, otherwise 3.
+    """Probe until the time is up or Ctrl-C. Return 0 if operations ran throughout and none failed, otherwise 3.
 
     Raises ZktuiError if there is no ensemble.
     """
@@ -50,7 +50,7 @@ async def run_probe(session: Session, request: ProbeRequest) -> int:
     await require_ensembles(session, writes=request.writes)
     summary = await _ProbeRunner(session, session.make_probe(request.writes), request).run()
     _print_summary(summary, request)
-    return EXIT_BLOCKED if summary.failures or not summary.operations else EXIT_OK
+    return EXIT_BLOCKED if summary.failures or summary.unmeasured or not summary.operations else EXIT_OK
 
 
 class _ProbeRunner:
@@ -137,6 +137,8 @@ class _ProbeRunner:
         failed = f"{summary.failures} failed" if summary.failures else "none failed"
         operations = f"{summary.operations} operations in {format_age(seconds)}"
         message = f"{operations}, {failed}, longest gap {format_duration(summary.longest_gap)}"
+        if summary.unmeasured:
+            message += f"; {describe_unmeasured(summary)}"
         if unresponsive:
             message += f"; unresponsive sessions: {unresponsive}"
         echo(f"{format_time(now)}  {message}")
@@ -184,6 +186,7 @@ def _build_totals(summary: ProbeSummary) -> JsonObject:
         "operations": summary.operations,
         "failures": summary.failures,
         "longestGap": round(summary.longest_gap, 3),
+        "unmeasuredSeconds": round(summary.unmeasured, 3),
         "openGaps": [build_gap_document(gap) for gap in list_open_gaps(summary)],
     }
 
@@ -209,5 +212,7 @@ def _print_summary(summary: ProbeSummary, request: ProbeRequest) -> None:
 
     for gap in list_open_gaps(summary):
         echo(format_gap(gap))
+    if summary.unmeasured:
+        echo(f"Gaps were {describe_unmeasured(summary)}.")
     echo("")
     echo(format_table(sessions, *columns))

@@ -7,18 +7,22 @@ resumes a lost session through another member, with a backoff that grows with th
 from __future__ import annotations
 
 import contextlib
+import enum
 import math
 import secrets
 import threading
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.types import (
+    MAX_DIAL_SECONDS,
     KazooClientProtocol,
+    NoTunnelError,
     PendingResult,
     RequestRejectedError,
     SessionDeniedError,
@@ -49,8 +53,23 @@ MIN_GAP = 0.3
 """Seconds without a reply above which a gap is listed."""
 MAX_OVERSLEEP = 0.5
 """Seconds that zktui may be late for its next operation before the delay is subtracted from the gap."""
+MIN_FATAL_STALL = 2.0
+"""The shortest stall of zktui, in seconds, that explains the loss of a connection right after it."""
 MAX_GAPS = 200
 """The number of most recent gaps that are listed for each session."""
+
+
+class _FailureKind(enum.Enum):
+    DISCONNECTED = enum.auto()
+    """An open connection broke or fell silent, because of the server or the tunnel."""
+    NO_TUNNEL = enum.auto()
+    EXPIRED = enum.auto()
+    NOT_SERVING = enum.auto()
+
+
+class _Failure(NamedTuple):
+    kind: _FailureKind
+    reason: str
 
 
 @dataclass(slots=True)
@@ -206,6 +225,7 @@ class _SessionWorker:
             writes=writer.acknowledged if writer is not None else 0,
             lost_writes=writer.lost if writer is not None else 0,
             refused=writer.rejection_reason if writer is not None else "",
+            unmeasured=stats.unmeasured,
         )
 
     def list_gaps(self) -> tuple[ProbeGap, ...]:
@@ -222,27 +242,43 @@ class _SessionWorker:
                     self._stats.skip(self._clock.now() - started_at)
                     continue
 
-                reason = self._run_operation()
+                time_limit = self._get_time_limit()
+                failure = self._run_operation()
                 now = self._clock.now()
-                self._stats.record(reason, self._current_member, now, latency=now - started_at)
+                if now - started_at > time_limit + MAX_OVERSLEEP:
+                    self._stats.record_stall(now - started_at)
 
-                if reason:
+                if failure is not None:
+                    self._stats.record_failure(failure, started_at, member_count=len(self._group.pods))
                     self._advance_member()
                     wake_at = now + self._stats.get_backoff(now)
                 else:
+                    self._stats.record_success(self._current_member, now, latency=now - started_at)
                     wake_at = max(now, started_at + READ_INTERVAL)
                 self._stopped.wait(wake_at - now)
                 # If zktui itself was stalled, it sent no request, so that time is not a gap.
-                self._stats.record_oversleep(self._clock.now() - wake_at)
+                self._stats.record_stall(self._clock.now() - wake_at)
         finally:
             if self._session is not None:
                 # Wait for the close. A request still in flight at exit would be cut off, and the session and its znode
                 # would remain on the server until they expire.
                 self._session.close(CLOSE_TIMEOUT)
 
+    @property
+    def _is_connected(self) -> bool:
+        return self._session is not None and self._session.is_alive
+
+    def _get_time_limit(self) -> float:
+        """Return the most seconds that the next operation can take, unless zktui itself is stalled."""
+        read_and_write = 2 * self._stats.timeout
+        if self._is_connected:
+            return read_and_write
+        open_and_verify = MAX_DIAL_SECONDS + 3 * self._stats.timeout
+        return open_and_verify + read_and_write
+
     def _find_member_with_capacity(self) -> bool:
         """Move past members whose connection limit has no room, and return whether there is one to try."""
-        if self._session is not None and self._session.is_alive:
+        if self._is_connected:
             return True
         for _ in range(len(self._group.pods) + 1):
             pod = self._group.pods.get(self._current_member)
@@ -251,8 +287,9 @@ class _SessionWorker:
             self._advance_member()
         return False
 
-    def _run_operation(self) -> str:
-        """Run one read, and a write if one is due. Return the reason for a failure, or ""."""
+    def _run_operation(self) -> _Failure | None:
+        """Run one read, and a write if one is due. Return None if they succeed."""
+        was_connected = self._is_connected
         try:
             session = self._session
             if session is None or not session.is_alive:
@@ -262,12 +299,16 @@ class _SessionWorker:
             if self._writer is not None and self._clock.now() >= self._writer.due:
                 self._writer.write(session, self._stats.timeout)
                 self._writer.due = self._clock.now() + WRITE_INTERVAL
+        except NoTunnelError as error:
+            return _Failure(_FailureKind.NO_TUNNEL, str(error))
+        except SessionExpiredError as error:
+            return _Failure(_FailureKind.EXPIRED, str(error))
         except SessionLostError as error:
             self.rejected = isinstance(error, SessionDeniedError)
-            return str(error)
+            return _Failure(_FailureKind.DISCONNECTED if was_connected else _FailureKind.NOT_SERVING, str(error))
         except Exception as error:  # noqa: BLE001 - a thread that died unnoticed would stop measuring
-            return report_handled_error(error, "probe session")
-        return ""
+            return _Failure(_FailureKind.NOT_SERVING, report_handled_error(error, "probe session"))
+        return None
 
     def _connect(self) -> ZooKeeperSession:
         if self._session is not None:
@@ -282,7 +323,6 @@ class _SessionWorker:
             session.open(self._stats.timeout, self._id)
         except SessionExpiredError:
             self._id = None
-            self._stats.expired += 1
             raise
 
         self._id = session.id
@@ -299,13 +339,19 @@ class _SessionWorker:
 
 
 class _SessionStats:
-    """The operations, failures and gaps of one session."""
+    """The operations, failures and gaps of one session.
+
+    A lost connection or tunnel is an unproven failure: the cause may lie between zktui and the server. It counts unless
+    no member at all has a tunnel, as when the API server restarts, or unless zktui has just been suspended. Then the
+    measurement is interrupted, from the last news of a server until the next. That time belongs to no gap.
+    """
 
     def __init__(self, clock: Clock, home: str, namespace: str = "") -> None:
         self._namespace = namespace
         self.operations = 0
         self.failures = 0
         self.expired = 0
+        self.unmeasured = 0.0
         self._home = home
         self._clock = clock
         self._longest_gap = 0.0
@@ -319,6 +365,13 @@ class _SessionStats:
         self._first_error = ""
         """The first failure after the last success."""
         self._gaps: deque[ProbeGap] = deque(maxlen=MAX_GAPS)
+        self._accounted_until = self._last_success_at
+        """The time of the last success or proven failure, plus the time that was skipped since."""
+        self._unproven_failures = 0
+        self._tunnel_failures = 0
+        self._is_interrupted = False
+        self._stall_seconds = 0.0
+        self._stall_ended_at = -math.inf
 
     @property
     def _tunnel_latency(self) -> float:
@@ -329,12 +382,57 @@ class _SessionStats:
         """The seconds after which an operation counts as failed."""
         return OPERATION_TIMEOUT + self._tunnel_latency
 
-    def record(self, reason: str, member: str, now: float, latency: float) -> None:
-        self.operations += 1
-        if reason:
-            self.failures += 1
-            self._first_error = self._first_error or reason
+    def record_failure(self, failure: _Failure, started_at: float, member_count: int) -> None:
+        now = self._clock.now()
+        if failure.kind is _FailureKind.NO_TUNNEL:
+            self._tunnel_failures += 1
+
+        has_no_tunnels = failure.kind is _FailureKind.NO_TUNNEL and self._tunnel_failures >= member_count
+        follows_stall = started_at - self._stall_ended_at < OPERATION_TIMEOUT
+        # A probe that has never connected must show its errors, such as a missing permission.
+        is_excusable = bool(self._last_member) and failure.kind is not _FailureKind.NOT_SERVING
+        if is_excusable and (self._is_interrupted or has_no_tunnels or follows_stall):
+            self._interrupt(now, follows_stall=follows_stall)
             return
+
+        self.operations += 1
+        self.failures += 1
+        self._first_error = self._first_error or failure.reason
+        if failure.kind is _FailureKind.EXPIRED:
+            self.expired += 1
+        if failure.kind in (_FailureKind.DISCONNECTED, _FailureKind.NO_TUNNEL):
+            self._unproven_failures += 1
+        else:
+            self._record_evidence(now)
+
+    def _interrupt(self, now: float, *, follows_stall: bool) -> None:
+        """Begin or extend an interruption, and take back the failures that it explains."""
+        self._is_interrupted = True
+        self.operations -= self._unproven_failures
+        self.failures -= self._unproven_failures
+        self._unproven_failures = 0
+        self._skip_unmeasured(now)
+        if follows_stall:
+            self.unmeasured += self._stall_seconds
+            self._stall_ended_at = -math.inf
+
+    def _record_evidence(self, now: float) -> None:
+        """Record that the state of a server is known, which ends an interruption."""
+        if self._is_interrupted:
+            self._skip_unmeasured(now)
+        self._is_interrupted = False
+        self._accounted_until = now
+        self._unproven_failures = 0
+        self._tunnel_failures = 0
+
+    def _skip_unmeasured(self, now: float) -> None:
+        seconds = now - self._accounted_until
+        self.unmeasured += seconds
+        self.skip(seconds)
+
+    def record_success(self, member: str, now: float, latency: float) -> None:
+        self.operations += 1
+        self._record_evidence(now)
 
         self._min_latency = min(self._min_latency, latency)
         seconds = now - self._last_success_at - self._tunnel_latency
@@ -351,22 +449,33 @@ class _SessionStats:
 
     def get_backoff(self, now: float) -> float:
         """Return the delay before the next attempt: a quarter of the outage so far, so as not to worsen a long one."""
+        if self._is_interrupted and self._tunnel_failures:
+            return MAX_BACKOFF
         return min(MAX_BACKOFF, max(READ_INTERVAL, (now - self._last_success_at) / 4))
 
-    def record_oversleep(self, seconds: float) -> None:
+    def record_stall(self, seconds: float) -> None:
+        """Record that zktui has not run for this long, until now."""
         if seconds > MAX_OVERSLEEP:
-            self._last_success_at += seconds
+            self.skip(seconds)
+        if seconds >= MIN_FATAL_STALL:
+            self._stall_seconds = seconds
+            self._stall_ended_at = self._clock.now()
 
     def skip(self, seconds: float) -> None:
         """Subtract time in which nothing was measured from the current gap."""
         self._last_success_at += seconds
+        self._accounted_until += seconds
+
+    def _get_open_gap(self) -> float:
+        end = self._accounted_until if self._is_interrupted else self._clock.now()
+        return end - self._last_success_at - self._tunnel_latency
 
     def get_longest_gap(self) -> float:
         """Return the longest gap in seconds, including one that is still open."""
-        return max(self._longest_gap, self._clock.now() - self._last_success_at - self._tunnel_latency)
+        return max(self._longest_gap, self._get_open_gap())
 
     def list_gaps(self) -> tuple[ProbeGap, ...]:
-        ongoing = self._clock.now() - self._last_success_at - self._tunnel_latency
+        ongoing = self._get_open_gap()
         ended = tuple(self._gaps.copy())
         if ongoing > MIN_GAP:
             return (*ended, self._build_gap(ongoing, next_member=""))

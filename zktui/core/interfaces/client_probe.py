@@ -49,6 +49,8 @@ class ProbeSession(Struct, frozen=True):
     """The number of acknowledged writes that were missing after a reconnect."""
     refused: str = ""
     """Why the session cannot write, or "" if it can or writes were not requested."""
+    unmeasured: float = 0.0
+    """The seconds for which it was disconnected because zktui was suspended or had no tunnel to any member."""
 
 
 class ProbeSummary(Struct, frozen=True):
@@ -66,6 +68,11 @@ class ProbeSummary(Struct, frozen=True):
     """A bounded list of the gaps longer than 0.3 s, oldest first, including those still open."""
     off: str = ""
     """A sentence that says which members get no session because of their connection limit. Usually it is empty."""
+
+    @property
+    def unmeasured(self) -> float:
+        """The most seconds that any session could not measure."""
+        return max((session.unmeasured for session in self.sessions), default=0.0)
 
 
 class ClientProbe(Protocol):

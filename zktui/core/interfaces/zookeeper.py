@@ -148,6 +148,10 @@ class WriteChecker(Protocol):
         ...
 
 
+class TunnelUnavailableError(DialError):
+    """The API server is unreachable, or opened no tunnel for a reason other than the state of the pod."""
+
+
 class TunnelLostError(DialError):
     """The tunnel to the pod broke. This is no evidence about the server, which may be healthy."""
 

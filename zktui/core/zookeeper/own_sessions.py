@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Callable
 from typing import NamedTuple
@@ -20,9 +21,13 @@ class AbandonedSession(NamedTuple):
     """The member that it was connected to."""
     at: float
     """When the connection was lost, in monotonic seconds."""
+    confirmed_at: float | None = None
+    """When the last request that got a reply was sent. That is long before `at` if zktui was suspended."""
 
 
 _ABANDONED: dict[int, AbandonedSession] = {}
+_CONNECTED: dict[int, AbandonedSession] = {}
+"""Each connected session, as it would be abandoned if it sent nothing more."""
 _UNCONFIRMED: dict[object, AbandonedSession] = {}
 _SESSIONS: dict[int, int] = {}
 """The `id` of the connection that holds or last held each session."""
@@ -36,15 +41,37 @@ def register_session(session: int, connection: object = None) -> None:
     _SESSIONS[session & _UINT64_MASK] = id(connection)
 
 
+def confirm_session(session: int, pod_uid: str, sent_at: float) -> None:
+    """Record that a server answered a request, which restarted the session's timeout. Safe to call from any thread."""
+    _CONNECTED[session] = AbandonedSession(pod_uid, at=sent_at, confirmed_at=sent_at)
+
+
 def abandon_session(session: int, connection: object, pod_uid: str, now: float) -> None:
     """Record that a connection is lost, unless another has resumed its session. Safe to call from any thread."""
-    if _SESSIONS.get(session & _UINT64_MASK) == id(connection):
-        _ABANDONED[session] = AbandonedSession(pod_uid, now)
+    if _is_held_by(session, connection):
+        last = _CONNECTED.get(session)
+        _ABANDONED[session] = AbandonedSession(pod_uid, now, last.confirmed_at if last is not None else None)
+        _CONNECTED.pop(session, None)
 
 
-def get_abandoned_sessions() -> dict[int, AbandonedSession]:
-    """Return the sessions that lost their connection and were not resumed, by id."""
-    return _ABANDONED.copy()
+def release_session(session: int, connection: object) -> None:
+    """Record that a connection is closed, unless another has resumed its session. Safe to call from any thread."""
+    if _is_held_by(session, connection):
+        _CONNECTED.pop(session, None)
+
+
+def _is_held_by(session: int, connection: object) -> bool:
+    return _SESSIONS.get(session & _UINT64_MASK) == id(connection)
+
+
+def get_abandoned_sessions(silent_since: float = -math.inf) -> dict[int, AbandonedSession]:
+    """Return the sessions that lost their connection and were not resumed, by id.
+
+    This includes those that still seem connected, but have not reached a server after `silent_since`. A process that
+    was suspended can read a server's count of expiries before it notices that its own connections are gone.
+    """
+    silent = {session: last for session, last in _CONNECTED.copy().items() if last.at <= silent_since}
+    return silent | _ABANDONED.copy()
 
 
 def record_request(pod_uid: str, now: float) -> Callable[[], object]:

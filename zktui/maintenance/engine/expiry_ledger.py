@@ -4,9 +4,9 @@ The leader expires sessions, and a follower only its own local sessions. Each JV
 with it. The total is therefore the sum of each container's increases. It is complete only if every container that led
 was read from before it led until it stopped.
 
-The counters include the sessions that zktui abandoned when a member stopped. One expiry is left out for each of those,
-from the time at which it is due. A request for a session that got no reply in time may have left one too. An expiry at
-that time is counted, but marked as possibly zktui's.
+The counters include the sessions that zktui abandoned when a member stopped, or while it was suspended. One expiry is
+left out for each of those, from the time at which it is due. A request for a session that got no reply in time may have
+left one too. An expiry at that time is counted, but marked as possibly zktui's.
 """
 
 from __future__ import annotations
@@ -92,7 +92,7 @@ class ExpiryLedger:
         self._disrupted_at = -math.inf
         self._expired = 0
         self._own: dict[tuple[int, float], _OwnExpiry] = {}
-        """The expected expiries of this process's abandoned sessions, by session id and the time of the loss."""
+        """The expected expiries of this process's abandoned sessions, by session id and the time of last contact."""
         self._inherited: list[_OwnExpiry] = []
         self._unconfirmed: dict[AbandonedSession, _OwnExpiry] = {}
 
@@ -194,11 +194,16 @@ class ExpiryLedger:
 
     def record_abandoned(self, sessions: Mapping[int, AbandonedSession]) -> None:
         """Record all sessions that zktui has abandoned. One that is missing since the last call was resumed."""
-        self._own = {
-            (session_id, session.at): self._own.get((session_id, session.at)) or self._expect_expiry(session.at)
-            for session_id, session in sessions.items()
-            if session.pod_uid in self.servers
-        }
+        expected: dict[tuple[int, float], _OwnExpiry] = {}
+        for session_id, session in sessions.items():
+            if session.pod_uid not in self.servers:
+                continue
+            last_contact = session.at if session.confirmed_at is None else session.confirmed_at
+            expiry = self._own.get((session_id, last_contact)) or self._expect_expiry(session.at)
+            # A suspended process notices the loss only after the expiry.
+            expiry.earliest = min(expiry.earliest, last_contact + expiry.timeout)
+            expected[session_id, last_contact] = expiry
+        self._own = expected
 
     def record_unconfirmed(self, requests: Iterable[AbandonedSession]) -> None:
         """Record all requests without a reply. A member can stall for syncLimit, and then still create the session."""
@@ -214,6 +219,12 @@ class ExpiryLedger:
         self._inherited = [self._expect_expiry(lost_at) for _ in range(count)]
 
     @property
+    def own_timeout(self) -> float:
+        """The timeout in seconds that the ensemble grants to zktui's sessions."""
+        shortest, longest = self.ensemble.session_timeout_range
+        return min(max(SESSION_TIMEOUT, shortest), longest)
+
+    @property
     def _slack(self) -> float:
         """The seconds from a session's timeout until it is counted: it expires at the next tick, and is then read."""
         return self.ensemble.tick_time / 1000 + 2.0
@@ -222,8 +233,7 @@ class ExpiryLedger:
         return [*self._inherited, *self._own.values()]
 
     def _expect_expiry(self, lost_at: float, delay: float = 0.0) -> _OwnExpiry:
-        shortest, longest = self.ensemble.session_timeout_range
-        timeout = min(max(SESSION_TIMEOUT, shortest), longest)
+        timeout = self.own_timeout
         # A client may notice a silent server only after two thirds of the timeout.
         return _OwnExpiry(
             earliest=lost_at + timeout / 3, latest=lost_at + delay + timeout + self._slack, timeout=timeout

@@ -93,13 +93,17 @@ class SessionCounter:
         pods = snapshot.get_member_pods(ledger.ensemble)
         leader = snapshot.find_leader(ledger.ensemble)
         ledger.observe(pods, leader, stopped, now)
-        ledger.record_abandoned(get_abandoned_sessions())
-        ledger.record_unconfirmed(list_unconfirmed_sessions())
+        self._record_own_sessions()
 
         serving = [pod for pod in pods if pod.uid in snapshot.reports and snapshot.reports[pod.uid].mode.is_serving]
         self._intervals = {ledger.servers[pod.uid]: _choose_interval(pod, leader) for pod in serving}
         self._start_due_reads(now)
         self._cancel_obsolete_logs()
+
+    def _record_own_sessions(self) -> None:
+        silent_since = self._clock.now() - self.ledger.own_timeout
+        self.ledger.record_abandoned(get_abandoned_sessions(silent_since))
+        self.ledger.record_unconfirmed(list_unconfirmed_sessions())
 
     def _start_due_reads(self, now: float) -> None:
         for server, interval in self._intervals.items():
@@ -172,6 +176,7 @@ class SessionCounter:
             self._record_ephemerals(max(0, metrics.ephemerals - own_znodes), sent_at)
         self._has_local_sessions |= bool(metrics.local_sessions)
         if metrics.expired_sessions is not None:
+            self._record_own_sessions()  # zktui may have been suspended since the last poll.
             self.ledger.record_counter(server, metrics.expired_sessions, sent_at, self._clock.now())
 
         if server.source is ExpirySource.COUNTER and server in self._log_tasks:

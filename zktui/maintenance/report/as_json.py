@@ -65,7 +65,8 @@ def _iter_lines(report: RunReport) -> Iterator[JsonObject]:
 def _encode_summary(report: RunReport) -> JsonObject:
     context = parse_context(report.plan)
     has_poll_count = report.poll_count and report.all_polls_counted
-    fully_probed = not report.unprobed and not report.remote_parts
+    was_interrupted = report.probe is not None and report.probe.unmeasured > 0
+    fully_probed = not report.unprobed and not report.remote_parts and not was_interrupted
     fully_polled = has_poll_count and not report.unwatched
     return {
         "kind": "Report",
@@ -206,6 +207,7 @@ def _encode_probe(probe: ProbeSummary | None) -> JsonValue:
         "operations": probe.operations,
         "failures": probe.failures,
         "longestGap": round(probe.longest_gap, 3),
+        "unmeasuredSeconds": round(probe.unmeasured, 3),
         "sessions": [_encode_session(session) for session in probe.sessions],
         "gaps": [_encode_gap(gap) for gap in probe.gaps],
     }

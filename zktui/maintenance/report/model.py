@@ -451,6 +451,7 @@ def _parse_session(document: Unstructured) -> ProbeSession:
         writes=int(get_float(document, "writes")),
         lost_writes=int(get_float(document, "lost_writes")),
         refused=get_string(document, "refused"),
+        unmeasured=get_float(document, "unmeasured"),
     )
 
 

@@ -12,6 +12,12 @@ def list_open_gaps(probe: ProbeSummary) -> list[ProbeGap]:
 
 
 def describe_longest_gap(probe: ProbeSummary) -> str:
-    """Return the longest gap, marked as a lower bound if any gap was still open."""
+    """Return the longest gap, marked as a lower bound if any gap was still open, and the time that it omits."""
     duration = format_duration(probe.longest_gap)
-    return f"at least {duration} (ongoing when the probe stopped)" if list_open_gaps(probe) else duration
+    if list_open_gaps(probe):
+        duration = f"at least {duration} (ongoing when the probe stopped)"
+    return f"{duration}; {describe_unmeasured(probe)}" if probe.unmeasured else duration
+
+
+def describe_unmeasured(probe: ProbeSummary) -> str:
+    return f"not measured for {format_duration(probe.unmeasured)} (zktui was suspended or had no port-forward)"

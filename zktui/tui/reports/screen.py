@@ -120,6 +120,8 @@ def _build_gap_cell(report: RunReport) -> TableCell:
     text = format_duration(probe.longest_gap)
     if list_open_gaps(probe):
         text += ", ongoing"
+    elif probe.unmeasured:
+        text += ", partial"
     return build_cell(text, sort_value=probe.longest_gap)
 
 

@@ -23,7 +23,10 @@ from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import DialError
+from zktui.core.interfaces.clock import SystemClock
+from zktui.core.interfaces.zookeeper import TunnelUnavailableError
 from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.own_sessions import get_abandoned_sessions
 from zktui.core.zookeeper.types import ServerMode
 from zktui.util.concurrency import run_in_daemon_thread
 
@@ -263,6 +266,33 @@ async def test_expired_session_is_reported(harness: Harness, monkeypatch: pytest
     sessions = {s.home: s for s in (await probe.stop()).sessions}
     assert sessions[victim].expired == 1
     assert {s.lost_writes for s in sessions.values()} == {0}, "an expired ephemeral is not a lost write"
+
+
+async def test_time_without_any_tunnel_is_no_gap(harness: Harness) -> None:
+    victim = await harness.wait_for_follower()
+    probe = harness.start_probe()
+    await wait_for_reads(probe, 5)
+    for name in harness.servers.hosts:
+        harness.dialer.errors[name] = TunnelUnavailableError("connection refused")
+    harness.servers.kill(victim)
+    await wait_until(lambda: probe.summarize().unmeasured > 1.0, "an interruption over 1 s")
+    assert probe.summarize().failures == 0
+
+
+async def test_session_is_silent_only_from_its_last_answered_request_until_it_is_closed(harness: Harness) -> None:
+    clock = SystemClock()
+    session = ZooKeeperSession(harness.dialer, harness.pods[0].key, ENSEMBLE.client_port)
+    session.open(DEADLINE)
+    try:
+        assert session.id is not None
+        session.call(lambda client: client.exists_async("/"), DEADLINE)
+        between_requests = clock.now()
+        assert session.id[0] in get_abandoned_sessions(silent_since=between_requests)
+        session.call(lambda client: client.exists_async("/"), DEADLINE)
+        assert session.id[0] not in get_abandoned_sessions(silent_since=between_requests)
+    finally:
+        session.close(DEADLINE)
+    assert session.id[0] not in get_abandoned_sessions(silent_since=clock.now())
 
 
 async def test_unexpected_error_counts_as_failure_and_probe_continues(

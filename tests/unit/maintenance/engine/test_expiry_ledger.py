@@ -177,3 +177,23 @@ def test_expiry_after_a_request_without_a_reply_is_counted_and_may_be_zktuis(aft
     servers.counters[0] += 2
     servers.run()
     assert (servers.ledger.expired, servers.ledger.maybe_own) == (2, maybe_own)
+
+
+@pytest.mark.parametrize("is_loss_noticed_first", [True, False])
+def test_own_session_that_expired_during_a_suspension_is_left_out_once(is_loss_noticed_first: bool) -> None:
+    servers = Servers()
+    servers.run()
+    silent = AbandonedSession("uid-zk-1", servers.now, confirmed_at=servers.now)
+    servers.now += 60
+    lost = silent._replace(at=servers.now)
+
+    servers.counters[0] += 3
+    servers.abandoned[1] = lost if is_loss_noticed_first else silent
+    servers.run()
+    assert servers.ledger.expired == 2
+
+    servers.abandoned[1] = lost
+    servers.run(14)
+    servers.counters[0] += 1
+    servers.run()
+    assert servers.ledger.expired == 3

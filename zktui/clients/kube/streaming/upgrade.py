@@ -21,6 +21,7 @@ from zktui.clients.kube.rest import errors
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.clients.kube.streaming.websocket import compute_accept, generate_key
 from zktui.core.interfaces import DialError
+from zktui.core.interfaces.zookeeper import TunnelUnavailableError
 from zktui.util.debug_log import kube_log
 from zktui.util.errors import ZktuiError
 from zktui.util.text import sanitize
@@ -28,6 +29,8 @@ from zktui.util.text import sanitize
 NEGOTIATION_COOLDOWN = 30.0
 """Seconds for which only one protocol is tried after all were rejected. A broken pod is polled every second."""
 MAX_ERROR_BODY = 65536
+_POD_ERROR_STATUSES = (400, 404)
+"""The statuses for a pod that has no node or does not exist."""
 _PROTOCOL_ERROR_PATTERN = re.compile(r"upgrad|protocol|websocket|spdy", re.IGNORECASE)
 
 
@@ -153,9 +156,10 @@ class Upgrader:
                 protocol, status=0, message="connection closed without a response", hop=endpoint.server
             )
         except (HTTPError, OSError) as error:
-            raise DialError(errors.describe_failure(errors.get_error_chain(error), endpoint.server)) from error
+            reason = errors.describe_failure(errors.get_error_chain(error), endpoint.server)
+            raise TunnelUnavailableError(reason) from error
         except ZktuiError as error:
-            raise DialError(str(error)) from error
+            raise TunnelUnavailableError(str(error)) from error
 
         with contextlib.closing(response):
             if response.status == 101 and _is_upgrade_accepted(protocol, response.headers, key):
@@ -171,8 +175,9 @@ class Upgrader:
         if 403 in server_statuses:
             text += f"; requires get and create on pods/{self._subresource}"
 
-        error = DialError(text)
-        error.status = server_statuses[0] if server_statuses else rejections[-1].status
+        status = server_statuses[0] if server_statuses else rejections[-1].status
+        error = DialError(text) if status in _POD_ERROR_STATUSES else TunnelUnavailableError(text)
+        error.status = status
         return error
 
 

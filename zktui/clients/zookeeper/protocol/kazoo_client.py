@@ -29,6 +29,7 @@ from kazoo.exceptions import (
     SessionExpiredError,
 )
 from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandler
+from kazoo.protocol.connection import WATCH_XID
 from kazoo.protocol.serialization import Watch
 from kazoo.protocol.states import KazooState, KeeperState
 from kazoo.retry import KazooRetry
@@ -46,6 +47,7 @@ from zktui.clients.zookeeper.protocol.types import (
 )
 from zktui.core.interfaces import Dialer
 from zktui.core.interfaces.znodes import WatchEventType, WatchListener
+from zktui.core.interfaces.zookeeper import TunnelUnavailableError
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.own_requests import record_own_requests
 from zktui.util import debug_log
@@ -82,6 +84,7 @@ class DialerHandler(SequentialThreadingHandler):
         """The reason why dialing failed, or ""."""
         self.permanent_failure = False
         """Whether a retry would fail in the same way."""
+        self.is_tunnel_unavailable = False
 
     def create_connection(self, *_args: object, **_options: object) -> socket.socket:
         # kazoo's own reconnect would compete with the resumer for the session, or open a new one that nobody closes.
@@ -93,6 +96,8 @@ class DialerHandler(SequentialThreadingHandler):
         except OSError as error:
             self.dial_error = error.strerror or str(error) or "unreachable"
             self.permanent_failure = isinstance(error, UnusablePortError)
+            has_timed_out = isinstance(error.__cause__, TimeoutError)
+            self.is_tunnel_unavailable = has_timed_out or isinstance(error, TunnelUnavailableError)
             raise
         self.connected_at = time.monotonic()
         return self.sock
@@ -229,6 +234,29 @@ class _ExtendedClient(KazooClient):
                 listener(cast("Any", self)._session_id, state == KazooState.CONNECTED)
 
         cast("Any", self).add_listener(on_state_change)
+
+    def track_replies(self, get_time: Callable[[], float], listener: Callable[[float], None]) -> None:
+        connection = cast("Any", self)._connection
+        submit = connection._submit
+        read_header = connection._read_header
+        unanswered_since: float | None = None
+
+        def note_and_submit(request: object, timeout: float, xid: int | None = None) -> None:
+            nonlocal unanswered_since
+            if unanswered_since is None:
+                unanswered_since = get_time()
+            submit(request, timeout, xid)
+
+        def read_and_report(timeout: float) -> tuple[Any, bytes, int]:
+            nonlocal unanswered_since
+            header, buffer, offset = read_header(timeout)
+            if header.xid != WATCH_XID and unanswered_since is not None:
+                listener(unanswered_since)
+                unanswered_since = None
+            return header, buffer, offset
+
+        connection._submit = note_and_submit
+        connection._read_header = read_and_report
 
     def count_requests(self, pod_uid: str) -> None:
         """Record every packet as zktui's own. Handshakes and pings do not pass through `_call`."""

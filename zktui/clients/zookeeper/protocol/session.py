@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, TypeVar
 from zktui.clients.zookeeper.connection.limiter import make_lasting
 from zktui.clients.zookeeper.protocol.types import (
     KazooClientProtocol,
+    NoTunnelError,
     PendingResult,
     SessionDeniedError,
     SessionExpiredError,
@@ -23,7 +24,14 @@ from zktui.clients.zookeeper.protocol.types import (
 from zktui.core.interfaces import Dialer
 from zktui.core.interfaces.clock import SystemClock
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.own_sessions import SESSION_TIMEOUT, abandon_session, record_request, register_session
+from zktui.core.zookeeper.own_sessions import (
+    SESSION_TIMEOUT,
+    abandon_session,
+    confirm_session,
+    record_request,
+    register_session,
+    release_session,
+)
 from zktui.util.debug_log import log_request, zookeeper_log
 from zktui.util.text import format_duration
 
@@ -90,6 +98,7 @@ class ZooKeeperSession:
             allow_read_only=self._allow_read_only,
         )
         client.track_connection(self._track)
+        client.track_replies(_CLOCK.now, self._confirm)
 
         with self._lock:  # If the session was closed first, nothing would ever stop the started client.
             if self._closed:
@@ -113,6 +122,8 @@ class ZooKeeperSession:
                     raise SessionExpiredError("the session has expired")
                 if handler.permanent_failure:
                     raise SessionDeniedError(reason)
+                if handler.is_tunnel_unavailable:
+                    raise NoTunnelError(reason)
                 raise SessionLostError(reason)
         self._remember_id()
 
@@ -120,11 +131,16 @@ class ZooKeeperSession:
         if is_connected:
             register_session(session_id, self)
             self._remember_id()
+            self._confirm(_CLOCK.now())
             self._settle_request()
         else:
             abandon_session(session_id, self, self.pod.uid, _CLOCK.now())
             self.is_lost = True
             self._report_loss()
+
+    def _confirm(self, sent_at: float) -> None:
+        if self.id is not None and not self._closed:
+            confirm_session(self.id[0], self.pod.uid, sent_at)
 
     def _remember_id(self) -> None:
         """Keep the id, which kazoo reveals only while it is connected."""
@@ -197,14 +213,19 @@ class ZooKeeperSession:
         with self._lock:
             self._closed = True
             if self._close_thread is None and self._client is not None and self._handler is not None:
-                args = (self._client, graceful)
+                args = (self._handler, self._client, graceful)
                 self._close_thread = threading.Thread(
-                    target=self._handler.close_client, args=args, name=f"zk-{self.pod.name}-end", daemon=True
+                    target=self._close_client, args=args, name=f"zk-{self.pod.name}-end", daemon=True
                 )
                 self._close_thread.start()
             close_thread = self._close_thread
         if close_thread is not None and timeout > 0:
             close_thread.join(timeout)
+
+    def _close_client(self, handler: DialerHandler, client: KazooClientProtocol, graceful: bool) -> None:
+        handler.close_client(client, graceful)
+        if self.id is not None:
+            release_session(self.id[0], self)
 
 
 def _describe_open_failure(handler: DialerHandler, timeout: float) -> str:

@@ -25,6 +25,10 @@ class SessionDeniedError(SessionLostError):
     """The server does not grant sessions to this kind of client, so a retry is pointless."""
 
 
+class NoTunnelError(SessionLostError):
+    """No tunnel to the member could be opened, so nothing is known about its server."""
+
+
 class SessionExpiredError(SessionLostError):
     """The session to resume has expired."""
 
@@ -95,6 +99,10 @@ class KazooClientProtocol(Protocol):
 
     def track_connection(self, listener: Callable[[int, bool], None]) -> None:
         """Pass the session's id with True when it connects, and with False when it disconnects without a close."""
+        ...
+
+    def track_replies(self, get_time: Callable[[], float], listener: Callable[[float], None]) -> None:
+        """When a request or a ping is answered, pass the time at which it was sent. A reply can be read much later."""
         ...
 
     def start_async(self) -> threading.Event: ...
