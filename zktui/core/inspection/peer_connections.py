@@ -12,11 +12,17 @@ from collections.abc import Sequence
 from zktui.core.inspection.member_storage import NO_EXEC_REASON
 from zktui.core.interfaces import PodExecutor, Rejection, Success, failure_reason
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus, PeerPath
+from zktui.core.zookeeper.peer_paths import (
+    LOCAL_PROXY_REASON,
+    PathKind,
+    PathResult,
+    PathStatus,
+    PeerPath,
+    keep_failures,
+)
 
 CONNECT_TIMEOUT = 3
 EXEC_TIMEOUT = CONNECT_TIMEOUT + 3.0
-LOCAL_PROXY_REASON = "a proxy accepts the connections"
 
 # Unlike `nc -z`, bash tells a refusal from a drop. Opening a UDP socket resolves the name, and sends nothing to it.
 _TRY_FUNCTION = (
@@ -29,6 +35,23 @@ _LOCAL_HOSTS = ("localhost", "127.0.0.1", "::1")
 _TIMEOUT_EXIT_CODES = (124, 143)
 """The exit codes of GNU's and of BusyBox's `timeout` when the time is up."""
 _NOT_FOUND_EXIT_CODE = 127
+_UNKNOWN_NAME_PATTERN = re.compile(r"Name or service not known|Name does not resolve")
+"""Matches the messages of glibc and of musl for EAI_NONAME."""
+
+
+class PathClient:
+    """Tries paths and remembers their failures, so that those of a review also hold in what follows it."""
+
+    def __init__(self, executor: PodExecutor) -> None:
+        self._executor = executor
+        self._failures: dict[PeerPath, PathResult] = {}
+
+    async def try_paths(self, pod: PodKey, container: str, paths: Sequence[PeerPath]) -> dict[PeerPath, PathResult]:
+        latest = await try_paths(self._executor, pod, container, paths)
+        results = keep_failures(self._failures, latest)
+        known = self._failures | results
+        self._failures = {path: result for path, result in known.items() if result.status is PathStatus.FAILED}
+        return results
 
 
 async def try_paths(
@@ -42,7 +65,8 @@ async def try_paths(
 
     results |= await _try_once(executor, pod, container, [path for path in paths if path not in results])
     failed = [path for path, result in results.items() if result.status is PathStatus.FAILED]
-    return results | await _try_once(executor, pod, container, failed)
+    retried = await _try_once(executor, pod, container, failed)
+    return results | keep_failures(results, retried)
 
 
 def _skip_reason(path: PeerPath) -> str:
@@ -94,7 +118,7 @@ def _classify(kind: PathKind, exit_code: str, error: str) -> PathResult:
         is_open = kind is PathKind.NAME or (kind is PathKind.QUORUM and connect_error == "connection refused")
         return PathResult(PathStatus.OPEN) if is_open else PathResult(PathStatus.FAILED, connect_error)
     if "Invalid argument" in error:  # bash's error after any failure of getaddrinfo
-        return PathResult(PathStatus.FAILED, "lookup failed")
+        return PathResult(PathStatus.FAILED, "lookup failed", is_unknown_name=bool(_UNKNOWN_NAME_PATTERN.search(error)))
 
     is_missing = exit_code == str(_NOT_FOUND_EXIT_CODE)
     reason = "the container lacks bash or timeout" if is_missing else "the container's shell cannot open connections"

@@ -99,7 +99,10 @@ class MemberClient(Protocol):
         ...
 
     async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
-        """Try the paths from the server's container to other voters, with at most two execs. Never raises."""
+        """Try the paths from the server's container to other voters, with at most two execs. Never raises.
+
+        A path that failed in an earlier call stays failed while its attempts get no answer.
+        """
         ...
 
     async def read_counters(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[ServerMetrics]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
 
@@ -12,6 +12,8 @@ from msgspec import Struct
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.server_address import normalize_host
 from zktui.core.zookeeper.types import EnsembleConfig, Member, ServerMode, VoterView
+
+LOCAL_PROXY_REASON = "a proxy accepts the connections"
 
 
 class PathKind(enum.StrEnum):
@@ -52,18 +54,26 @@ class PeerPath(NamedTuple):
         """Whether the two voters need it for a link. ZooKeeper keeps only the higher id's election connection."""
         return self.kind is not PathKind.ELECTION or self.source.myid > self.target.myid
 
+    @property
+    def service_lookup(self) -> PeerPath:
+        """The lookup of the headless Service's own name, for a path that `uses_pod_name`."""
+        return self._replace(kind=PathKind.NAME, host=self.host.partition(".")[2])
+
+    def uses_pod_name(self, target: Pod) -> bool:
+        """Return whether the host is the name that the pod has under its headless Service."""
+        hostname = target.hostname or target.name
+        pod_name = f"{hostname}.{target.subdomain}.{target.namespace}"
+        return normalize_host(self.host, self.source.pod.namespace) == pod_name
+
     def avoid_pod_name(self, target: Pod) -> list[PeerPath]:
         """Return attempts that test the same without a lookup of the pod's name. One success among them is enough.
 
         A lookup would put the pod's address into DNS caches, where its peers still find it after the pod has moved.
         """
-        hostname = target.hostname or target.name
-        pod_name = f"{hostname}.{target.subdomain}.{target.namespace}"
-        if not target.ip or normalize_host(self.host, self.source.pod.namespace) != pod_name:
+        if not target.ip or not self.uses_pod_name(target):
             return [self]
         if self.kind is PathKind.NAME:
-            service_name = self.host.partition(".")[2]
-            return [self._replace(host=service_name)]
+            return [self.service_lookup]
         return [self._replace(host=address) for address in (target.ip, *target.other_ips)]
 
 
@@ -71,7 +81,10 @@ class PathStatus(enum.Enum):
     OPEN = enum.auto()
     FAILED = enum.auto()
     UNVERIFIED = enum.auto()
-    """The attempt proves nothing, and the path counts as open."""
+    """The attempt proves nothing, and the path counts as open unless it has failed before."""
+
+
+_BEST_STATUS_FIRST = (PathStatus.OPEN, PathStatus.UNVERIFIED, PathStatus.FAILED)
 
 
 class PathResult(Struct, frozen=True):
@@ -81,9 +94,82 @@ class PathResult(Struct, frozen=True):
     """When the attempt ended, in monotonic seconds."""
     was_open: bool = False
     """Whether an earlier attempt succeeded."""
+    is_unknown_name: bool = False
+    """Whether DNS answered that the name does not exist, as opposed to giving no answer."""
+    retry_error: str | None = None
+    """Why the latest attempt proved nothing, if this is the failure of an earlier one."""
+    missing_service: str | None = None
+    """The headless Service above the name, if the API server answered that it does not exist."""
 
 
 PathResults = Mapping[PeerPath, PathResult]
+
+
+def keep_failures(earlier: PathResults, latest: PathResults) -> dict[PeerPath, PathResult]:
+    """Return the latest results, in which a path that had failed stays failed unless it got an answer."""
+    results = dict(latest)
+    for path, result in latest.items():
+        has_failed = path in earlier and earlier[path].status is PathStatus.FAILED
+        is_unanswered = result.status is PathStatus.UNVERIFIED and result.reason != LOCAL_PROXY_REASON
+        if has_failed and is_unanswered:
+            results[path] = PathResult(PathStatus.FAILED, earlier[path].reason, retry_error=result.reason)
+    return results
+
+
+class PathTrial:
+    """The attempts that test some paths, and what their outcomes prove.
+
+    DNS caches each name separately, so a pod's name can outlive its headless Service. The Service's own name is
+    therefore looked up with it, and a failure of that lookup outweighs a success of the other.
+    """
+
+    def __init__(self, paths: Iterable[PeerPath], pods: Iterable[Pod], moving_nodes: Collection[str] | None) -> None:
+        """The names of the pods on `moving_nodes` are not looked up. None means all nodes."""
+        self._pods = {pod.key: pod for pod in pods}
+        self._alternatives: dict[PeerPath, list[PeerPath]] = {}
+        for path in paths:
+            target = self._pods[path.target.pod]
+            will_move = moving_nodes is None or target.node in moving_nodes
+            self._alternatives[path] = path.avoid_pod_name(target) if will_move else [path]
+
+    def list_attempts(self, source: Pod) -> list[PeerPath]:
+        attempts: list[PeerPath] = []
+        for path, alternatives in self._alternatives.items():
+            attempts += alternatives
+            if self._needs_service_name(path):
+                attempts.append(path.service_lookup)
+        return [attempt for attempt in dict.fromkeys(attempts) if attempt.source.pod == source.key]
+
+    def judge(self, outcomes: PathResults, other_paths: Iterable[PeerPath] = ()) -> dict[PeerPath, PathResult]:
+        """Return the result of each tried path, and of the `other_paths` whose Service has lost its name."""
+        results: dict[PeerPath, PathResult] = {}
+        unknown_services: dict[tuple[str, str], PathResult] = {}
+        for path, alternatives in self._alternatives.items():
+            if tried := [outcomes[attempt] for attempt in alternatives if attempt in outcomes]:
+                results[path] = min(tried, key=lambda outcome: _BEST_STATUS_FIRST.index(outcome.status))
+
+            service = outcomes.get(path.service_lookup) if self._needs_service_name(path) else None
+            if service is not None and service.status is PathStatus.FAILED:
+                results[path] = service
+                if service.is_unknown_name:  # Any other failure may be a fault of the source's node.
+                    unknown_services[_get_service_key(path)] = service
+
+        for path in filter(self._needs_service_name, (*self._alternatives, *other_paths)):
+            if failure := unknown_services.get(_get_service_key(path)):
+                results[path] = failure
+        return results
+
+    def _needs_service_name(self, path: PeerPath) -> bool:
+        """Return whether this is a lookup under a headless Service that should have endpoints, and thus a name."""
+        target = self._pods.get(path.target.pod)
+        if target is None or path.kind is not PathKind.NAME or not path.uses_pod_name(target):
+            return False
+        ready = (pod for pod in self._pods.values() if pod.ready and not pod.is_terminating)
+        return any((pod.namespace, pod.subdomain) == (target.namespace, target.subdomain) for pod in ready)
+
+
+def _get_service_key(path: PeerPath) -> tuple[str, str]:
+    return path.target.pod.namespace, path.service_lookup.host
 
 
 def list_up_voters(members: Sequence[Member], config: EnsembleConfig | None) -> list[Member]:

@@ -7,13 +7,14 @@ from typing import NamedTuple
 
 from zktui.core.advice import command_hints
 from zktui.core.kube.objects import POD_NAME_LABEL, Pod
-from zktui.core.zookeeper.peer_paths import PathKind, PathStatus, PeerPath, list_failures, list_up_voters
+from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus, PeerPath, list_failures, list_up_voters
 from zktui.core.zookeeper.quorum import resolve_voter_view
 from zktui.core.zookeeper.quorum_verifier import is_quorum
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, ServerMode
 from zktui.maintenance.gates.quorum_rule import list_remaining_members
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.dependencies import is_service_missing
 from zktui.maintenance.snapshot.paths import list_paths
 from zktui.util.structs import replace
 from zktui.util.text import format_count
@@ -34,6 +35,7 @@ def find_link_stop(
     config = snapshot.get_config(ensemble)
     if config is None:
         return None
+    snapshot = _fail_names_without_service(snapshot, ensemble)
     unlinked = _find_unlinked_voters(snapshot, ensemble, config, pod, moved)
     unreachable = _find_unreachable_leader(snapshot, ensemble, config, pod, moved)
     if unreachable is None:
@@ -49,6 +51,17 @@ def find_link_stop(
     command = _format_move_command(leader)
     remedy = f"Unless a NetworkPolicy or firewall blocks that port, move only the leader first: {command}"
     return replace(stop, remedy=remedy, command=command)
+
+
+def _fail_names_without_service(snapshot: ClusterSnapshot, ensemble: Ensemble) -> ClusterSnapshot:
+    """Count each name under a missing Service as failed, even if it was not looked up or a cache still has it."""
+    orphans = {pod.key: pod for pod in snapshot.get_member_pods(ensemble) if is_service_missing(snapshot, pod)}
+    results = dict(snapshot.paths)
+    for path in list_paths(snapshot, ensemble):
+        target = orphans.get(path.target.pod)
+        if target is not None and path.kind is PathKind.NAME and path.uses_pod_name(target):
+            results[path] = PathResult(PathStatus.FAILED, missing_service=target.subdomain)
+    return replace(snapshot, paths=results)
 
 
 def _find_unreachable_leader(
@@ -109,6 +122,7 @@ def _find_unlinked_voters(
 
 def find_link_warning(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Finding | None:
     """Return the warning about any failed path. It stops nothing, because a broken node is a reason to drain it."""
+    snapshot = _fail_names_without_service(snapshot, ensemble)
     failures = list_failures(list_paths(snapshot, ensemble), snapshot.paths)
     outlook = f"Not all voters of {ensemble.namespace}/{ensemble.name} can reach each other"
     return _build_finding(FindingLevel.WARN, snapshot, outlook, failures) if failures else None
@@ -118,12 +132,18 @@ def _build_finding(
     level: FindingLevel, snapshot: ClusterSnapshot, outlook: str, failures: Sequence[PeerPath]
 ) -> Finding:
     """Name the first failure of each pair of voters, because one cause usually fails several of its paths."""
+    if service := snapshot.paths[failures[0]].missing_service:
+        text = f"{outlook}: the headless Service {service} does not exist"
+        return Finding(level, text, "Restore the Service", PEER_CONNECTIONS_CODE)
+
     pairs: dict[frozenset[int], PeerPath] = {}
     for path in failures:
         pairs.setdefault(frozenset((path.source.myid, path.target.myid)), path)
 
     named = [_describe_failure(snapshot, path) for path in pairs.values()][:MAX_NAMED_PAIRS]
     rest = f" (and {format_count(len(pairs) - len(named), 'more pair')})" if len(pairs) > len(named) else ""
+    if retry_error := snapshot.paths[failures[0]].retry_error:
+        rest += f". The test could not be repeated ({retry_error})"
     remedy = "Check the NetworkPolicies and firewalls between the members"
     if failures[0].kind is PathKind.NAME:
         remedy = "Check the members' Services and the cluster's DNS"

@@ -1,4 +1,4 @@
-"""Finds out whether the ConfigMaps and Secrets of the members' replacement pods exist. Only metadata is read."""
+"""Finds out whether the ConfigMaps, Secrets and headless Services that members need exist. Only metadata is read."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from zktui.util.structs import replace
 
 EVENT_MAX_AGE = 600.0
 """The seconds for which a FailedMount Event counts. A kubelet repeats one at least every five minutes."""
+_SERVICE_KIND = "Service"
 
 
 class Restart(enum.Enum):
@@ -53,6 +54,16 @@ def list_dependencies(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, r
     return [(pod.namespace, required_object) for required_object in required]
 
 
+def is_service_missing(snapshot: ClusterSnapshot, pod: Pod) -> bool:
+    """Return whether the API server answered that the pod's headless Service does not exist."""
+    exists = snapshot.dependencies.get(_get_service(pod))
+    return exists is not None and exists.value is False
+
+
+def _get_service(pod: Pod) -> Dependency:
+    return pod.namespace, RequiredObject(_SERVICE_KIND, pod.subdomain)
+
+
 async def refresh_dependencies(
     cluster: KubeClient, clock: Clock, snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble], max_age: float
 ) -> dict[Dependency, Observation[bool]]:
@@ -70,10 +81,12 @@ async def refresh_dependencies(
 
 
 def _list_all_dependencies(snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble]) -> list[Dependency]:
-    """Return the distinct objects that any member needs for any kind of restart."""
+    """Return the distinct objects that any member needs for any kind of restart, or for its DNS name."""
     needed: list[Dependency] = []
     for ensemble in ensembles:
         for pod in snapshot.get_member_pods(ensemble):
+            if pod.subdomain:
+                needed.append(_get_service(pod))
             for restart in Restart:
                 needed += list_dependencies(snapshot, ensemble, pod, restart)
     return list(dict.fromkeys(needed))
@@ -104,7 +117,8 @@ async def find_failed_mounts(
     if objects is None:
         return frozenset()
 
-    unread = [dependency for dependency, exists in snapshot.dependencies.items() if exists.value is None]
+    unknown = (dependency for dependency, exists in snapshot.dependencies.items() if exists.value is None)
+    unread = [(namespace, required) for namespace, required in unknown if required.kind != _SERVICE_KIND]
     namespaces = dict.fromkeys(namespace for namespace, _ in unread)
     reads = {namespace: objects.list(EVENTS, namespace, fields="reason=FailedMount") for namespace in namespaces}
     replies = await gather_by_key(reads)

@@ -12,9 +12,10 @@ from zktui.core.zookeeper.peer_paths import (
     PathKind,
     PathResult,
     PathStatus,
-    Peer,
+    PathTrial,
     PeerPath,
     iter_paths,
+    keep_failures,
     list_up_voters,
 )
 from zktui.core.zookeeper.types import Ensemble, ServerMode
@@ -28,7 +29,6 @@ NEW_ADDRESS_WINDOW = 60.0
 """The seconds after a pod's creation in which DNS caches may not have its address yet."""
 NEW_ADDRESS_RETRY_INTERVAL = 5.0
 """The seconds until a failed path to such a pod is tried again."""
-_BEST_STATUS_FIRST = (PathStatus.OPEN, PathStatus.UNVERIFIED, PathStatus.FAILED)
 
 
 def has_new_address(snapshot: ClusterSnapshot, pod: Pod) -> bool:
@@ -131,24 +131,13 @@ async def try_paths(
 
     See `SnapshotScope` for `moving_nodes`.
     """
-    pods = {pod.key: pod for pod in snapshot.get_member_pods(ensemble)}
-    attempts: dict[PeerPath, list[PeerPath]] = {}
-    by_source: dict[Peer, list[PeerPath]] = {}
-    for path in paths:
-        target = pods[path.target.pod]
-        will_move = moving_nodes is None or target.node in moving_nodes
-        attempts[path] = path.avoid_pod_name(target) if will_move else [path]
-        by_source.setdefault(path.source, []).extend(attempts[path])
-
+    pods = snapshot.get_member_pods(ensemble)
+    trial = PathTrial(paths, pods, moving_nodes)
+    requests = [members.try_paths(ensemble, pod, attempts) for pod in pods if (attempts := trial.list_attempts(pod))]
     outcomes: dict[PeerPath, PathResult] = {}
-    trials = (members.try_paths(ensemble, pods[source.pod], own) for source, own in by_source.items())
-    for reply in await asyncio.gather(*trials):
+    for reply in await asyncio.gather(*requests):
         outcomes.update(reply)
 
+    results = keep_failures(snapshot.paths, trial.judge(outcomes, other_paths=snapshot.paths))
     was_open = {path for path, result in snapshot.paths.items() if result.was_open or result.status is PathStatus.OPEN}
-    results: dict[PeerPath, PathResult] = {}
-    for path in paths:
-        if tried := [outcomes[attempt] for attempt in attempts[path] if attempt in outcomes]:
-            best = min(tried, key=lambda outcome: _BEST_STATUS_FIRST.index(outcome.status))
-            results[path] = replace(best, at=clock.now(), was_open=path in was_open)
-    return results
+    return {path: replace(result, at=clock.now(), was_open=path in was_open) for path, result in results.items()}

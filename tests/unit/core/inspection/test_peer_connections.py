@@ -6,7 +6,7 @@ import socket
 import pytest
 
 from tests.local_shell import LocalExecutor
-from zktui.core.inspection.peer_connections import try_paths
+from zktui.core.inspection.peer_connections import PathClient, try_paths
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Success
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.peer_paths import PathKind, PathStatus, Peer, PeerPath
@@ -78,7 +78,9 @@ NO_ROUTE = "#0 1 tcp: connect: No route to host tcp: line 1: /dev/tcp/zk-0/3888:
         (NAME, [NO_ROUTE], (OPEN, "")),
         (NAME, [LOOKUP_ERROR] * 2, (FAILED, "lookup failed")),
         (NAME, [LOOKUP_ERROR, "#0 0  "], (OPEN, "")),
-        (NAME, [LOOKUP_ERROR, NoResponse("timed out", 0.0)], (UNVERIFIED, "timed out")),
+        (NAME, [LOOKUP_ERROR, NoResponse("timed out", 0.0)], (FAILED, "lookup failed")),
+        (NAME, [NoResponse("timed out", 0.0)], (UNVERIFIED, "timed out")),
+        (QUORUM, [NO_ROUTE, "#0 0  "], (UNVERIFIED, "a proxy accepts the connections")),
         (NAME, ["#0 127 sh: timeout: not found "], (UNVERIFIED, "the container lacks bash or timeout")),
         (NAME, [Rejection(403, "Forbidden", "no", 0.0)], (UNVERIFIED, "no permission for pods/exec")),
         (NAME, [Rejection(500, "", "executable file not found", 0.0)], (UNVERIFIED, "the container has no sh")),
@@ -95,3 +97,28 @@ async def test_unknown_output_proves_nothing():
     for _ in range(300):
         output = "".join(rng.choices(["#", "0 ", "1 ", "9" * 5000, " ", "\n", "connect: ", "\x1b[2J"], k=12))
         assert (await judge(ScriptedExecutor(output), make_path(ELECTION)))[0][0] is not FAILED
+
+
+@pytest.mark.parametrize(
+    ("message", "is_unknown"),
+    [
+        ("Name or service not known", True),
+        ("Name does not resolve", True),
+        ("Temporary failure in name resolution", False),
+        ("Try again", False),
+    ],
+)
+async def test_unknown_name_is_told_from_a_dns_server_that_does_not_answer(message, is_unknown):
+    output = LOOKUP_ERROR.replace("Try again", message)
+    path = make_path(NAME)
+    results = await try_paths(ScriptedExecutor(output, output), SOURCE.pod, "zookeeper", [path])
+    assert results[path].is_unknown_name is is_unknown
+
+
+async def test_client_keeps_a_failure_until_an_attempt_succeeds():
+    timeout = NoResponse("timed out", 0.0)
+    client = PathClient(ScriptedExecutor(LOOKUP_ERROR, LOOKUP_ERROR, timeout, timeout, "#0 0  ", timeout))
+    path = make_path(NAME)
+    for expected in (FAILED, FAILED, FAILED, OPEN, UNVERIFIED):
+        results = await client.try_paths(SOURCE.pod, "zookeeper", [path])
+        assert results[path].status is expected

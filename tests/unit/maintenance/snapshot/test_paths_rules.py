@@ -91,14 +91,14 @@ async def test_name_of_a_member_that_will_move_is_not_looked_up(moving_nodes):
     assert hosts["zk-0"] == {SERVICE, "10.0.0.1", "fd00::1"}
 
 
-async def test_name_of_a_member_that_stays_is_looked_up():
+async def test_name_of_a_member_that_stays_is_looked_up_with_its_service():
     hosts, _ = await try_all({"node-3"})
-    assert hosts["zk-0"] == {f"zk-0.{SERVICE}"}
+    assert hosts["zk-0"] == {f"zk-0.{SERVICE}", SERVICE}
 
 
-async def test_deleted_service_fails_the_name_and_one_address_family_is_enough():
+async def test_deleted_service_fails_the_names_under_it_and_one_address_family_is_enough():
     _, failed = await try_all({"node-1"}, failing_hosts={SERVICE, "10.0.0.1"})
-    assert failed == {path for path in LOOKUPS if path.target.pod.name == "zk-0"}
+    assert failed == {path for path in LOOKUPS if path.target.pod.name in ("zk-0", "zk-1")}
 
 
 @pytest.mark.parametrize(

@@ -64,6 +64,7 @@ from zktui.util.text import format_duration
 
 if TYPE_CHECKING:
     from zktui.clients.zookeeper.membership.data_dirs import DataDirReader
+    from zktui.core.inspection.peer_connections import PathClient
     from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
 
 _TIMEOUT_MARGIN = 0.5
@@ -568,12 +569,16 @@ class PodMemberClient:
     async def read_storage(self, ensemble: Ensemble, pod: Pod) -> MemberStorage:
         return await self._data_dirs.read_storage(ensemble, pod, await self.read_data_dirs(ensemble, pod))
 
-    async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
-        from zktui.core.inspection.peer_connections import try_paths  # noqa: PLC0415 - late, as `_data_dirs` is
+    @cached_property
+    def _paths(self) -> PathClient | None:
+        from zktui.core.inspection.peer_connections import PathClient  # noqa: PLC0415 - late, as `_data_dirs` is
 
-        if self._executor is None:
+        return PathClient(self._executor) if self._executor is not None else None
+
+    async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
+        if self._paths is None:
             return {}
-        return await try_paths(self._executor, pod.key, ensemble.container, paths)
+        return await self._paths.try_paths(pod.key, ensemble.container, paths)
 
     async def read_counters(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[ServerMetrics]:
         return await self._read_load(METRICS, ensemble, pod, timeout)

@@ -17,7 +17,7 @@ from zktui.core.interfaces import Clock, ExecResult, PodExecutor
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
 from zktui.core.zookeeper.config_file import PRINT_CONFIG_SCRIPT
-from zktui.core.zookeeper.peer_paths import PathResults, PathStatus, PeerPath, iter_paths, list_up_voters
+from zktui.core.zookeeper.peer_paths import PathResults, PathStatus, PathTrial, iter_paths, list_up_voters
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
 from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, Member
 from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE, PRINT_SITE_SCRIPT, to_zoo_cfg
@@ -64,16 +64,17 @@ class ContainerInspector:
         """Try the election paths together with `inspect`. A path without a result is left to an exec of its own."""
         voters = list_up_voters(members, config)
         paths = list(iter_paths(voters, config)) if config is not None else []
-        trials = await asyncio.gather(*(self._try_paths_from(voter.pod, paths) for voter in voters))
+        trial = PathTrial(paths, (member.pod for member in members), moving_nodes=())
+        replies = await asyncio.gather(*(self._try_paths_from(voter.pod, trial) for voter in voters))
+        outcomes = {attempt: outcome for reply in replies for attempt, outcome in reply.items()}
         return {
             path: replace(result, at=self._clock.now())
-            for results in trials
-            for path, result in results.items()
+            for path, result in trial.judge(outcomes).items()
             if result.status is not PathStatus.UNVERIFIED
         }
 
-    async def _try_paths_from(self, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
-        outgoing = [path for path in paths if path.source.pod == pod.key]
+    async def _try_paths_from(self, pod: Pod, trial: PathTrial) -> PathResults:
+        outgoing = trial.list_attempts(pod)
         return await try_paths(self._trials, pod.key, self._ensemble.get_owner_group(pod).container, outgoing)
 
     async def _read(self, pod: Pod, container: Unstructured, conf: str) -> ContainerInspection:
