@@ -93,3 +93,15 @@ async def test_secret_is_not_requested_without_permission(harness):
 async def test_size_from_the_admin_server_gives_the_init_limit_warning(harness):
     harness.members.data_bytes = 10**9
     assert "init-limit" in {finding.code for finding in (await review(harness, "node-1")).list_findings()}
+
+
+@pytest.mark.slow
+async def test_service_that_is_deleted_after_the_review_holds_the_member_until_it_is_restored(harness):
+    harness.cluster.on_evict = lambda _: harness.cluster.deleted_objects.add("zk-hs")
+    pod = await wait_for_shortage(harness, await start_run(harness, ("node-1",)))
+    assert "Service zk-hs does not exist" in pod.note
+    assert list_member_evictions(harness) == []
+
+    harness.cluster.on_evict = lambda _: None
+    harness.cluster.deleted_objects.clear()
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE

@@ -460,6 +460,7 @@ class SimWorld(SimControllers):
             message="" if pod.node else "0 nodes are available",
             disruption_target="EvictionByEvictionAPI" if pod.uid in self.disruption_targets else "",
             spec=replace(spec, claims=(f"data-{pod.name}",)) if self.local_volumes else spec,
+            subdomain=f"{self.name}-hs",
         )
 
     def get_budget(self) -> DisruptionBudget:
