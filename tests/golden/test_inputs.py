@@ -23,6 +23,7 @@ from zktui.clients.kube.kubeconfig.schema import _Config
 from zktui.clients.zookeeper.membership.data_dirs import _AdminConfiguration
 from zktui.config.loader import read_config
 from zktui.demo.__main__ import build_parser as build_demo_parser
+from zktui.maintenance.model.options import NO_LANDING_CODE
 from zktui.maintenance.model.plan import Finding
 from zktui.operations.checks.model import Chapter
 from zktui.tui.ensemble.members import EnsemblePane
@@ -108,7 +109,7 @@ def test_literals():
     strings, lines = set(), set()
     for file in Path(zktui.__file__).parent.rglob("*.py"):
         module = ast.parse(file.read_bytes())
-        constants = read_constants(module)
+        constants = {"NO_LANDING_CODE": NO_LANDING_CODE} | read_constants(module)
         for node in ast.walk(module):
             if isinstance(node, ast.Constant) and isinstance(node.value, str):
                 strings.add(node.value)

@@ -16,8 +16,9 @@ from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.engine.recording import make_recording_harness
 from tests.unit.maintenance.engine.work_helpers import REBOOT, choose, make_work_harness, set_script, wait_for_choices
 from tests.unit.maintenance.plan_helpers import ALL_NODES
+from tests.unit.maintenance.schedules.busy import BusySchedule
 from tests.unit.maintenance.schedules.mixes import BUSY, DIRECTED, make_schedule
-from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, FaultProfile
 from tests.unit.maintenance.state.samples import make_state
 from tests.unit.operations.drills.fakes import DrillHarness
 from tests.unit.operations.drills.storage_runs import interrupt_drill
@@ -126,7 +127,7 @@ def test_journal_lines_of_runs_with_faults():
     schedules = {
         DIRECTED: range(10),
         BUSY: (*range(6), 11, 13, 18, 42),
-        "lossy": (14,),
+        "lossy": (14, 74),
         "stormy": (*range(20), 23, 57, 61, 75, 76),
         "worst": (*range(10), 15, 23, 46, 51, 91),
     }
@@ -135,6 +136,8 @@ def test_journal_lines_of_runs_with_faults():
             simulation = make_schedule(mix, seed)
             simulation.checker.on_step = lambda operator, *_: operators.setdefault(id(operator), operator)
             simulation.run()
+    gives_node_back = BusySchedule(4, FaultProfile(), horizon=220, unknown_server_rate=0.0).run().first_engine
+    operators[id(gives_node_back)] = gives_node_back
     events = [event for operator in operators.values() for event in operator.journal]
     lines = describe_events("journal", [event for event in events if event.kind != "plan"])
     lines = {line for line in lines if ".options." not in line}  # Deterministic tests pin plans and options.

@@ -43,7 +43,8 @@ def _is_pending_as_planned(absence: Absence, node: NodeRun, evicted: Sequence[Po
 
 def _journal_cause(ctx: StepContext, entry: AbsenceCause) -> None:
     key = entry.absence.pod.key if entry.absence.pod is not None else None
-    text = f"{entry.absence.name} {_describe_state(entry.absence)}: {entry.cause}"
+    name = ctx.qualify_name(entry.absence.owner_group.namespace, entry.absence.name)
+    text = f"{name} {_describe_state(entry.absence)}: {entry.cause}"
     subject = key.uid if key else ctx.node.name
     if ctx.mark_reported(PauseReason("cause", f"{subject} {text}", text)):
         ctx.note("member-down", text, key)

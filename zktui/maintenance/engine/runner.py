@@ -37,6 +37,7 @@ from zktui.maintenance.engine.recorder import RunRecorder
 from zktui.maintenance.engine.remediate import send_remediation
 from zktui.maintenance.engine.run_sessions import RunSessions
 from zktui.maintenance.engine.state_machine import step
+from zktui.maintenance.gates.down_ensembles import is_waived
 from zktui.maintenance.model.node_work import ExecOutput
 from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import BudgetSample, JournalEvent, JournalKind, Run, RunCommand, RunStatus
@@ -404,7 +405,8 @@ class Engine:
             ensembles = self._state.ensembles
             self._timeline.sample(snapshot, ensembles)
             self._members = tuple(member for ensemble in ensembles for member in snapshot.list_members(ensemble))
-            self._recorder.on_snapshot(snapshot, ensembles)
+            guarded = [ensemble for ensemble in ensembles if not is_waived(self._state, ensemble)]
+            self._recorder.on_snapshot(snapshot, guarded)
             self._sessions.update(snapshot, self._state)
             causes = self._update_causes(snapshot)
         except Exception as error:  # noqa: BLE001 - none of this raises, and a bug must not leave the run hanging
@@ -425,7 +427,7 @@ class Engine:
     def _iter_absences(self, snapshot: ClusterSnapshot) -> Iterator[Absence]:
         for ensemble in self._state.ensembles:
             pods = snapshot.pods.get(ensemble.key)
-            if pods is not None and pods.value is not None:
+            if pods is not None and pods.value is not None and not is_waived(self._state, ensemble):
                 yield from find_absences(ensemble, snapshot.list_members(ensemble), snapshot.get_config(ensemble))
 
     async def _apply_change(self, change: Change) -> None:

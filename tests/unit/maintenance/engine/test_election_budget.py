@@ -57,6 +57,14 @@ def test_new_leader_node_is_not_cordoned_until_election_is_accepted() -> None:
     assert not scenario.world.nodes["node-1"].unschedulable and not scenario.find_events("cordon", node="node-1")
 
 
+def test_pause_names_the_node_of_the_new_leader() -> None:
+    scenario = make_scenario_with_leader("zk-2", ("node-1", "node-2"), make_leader_change_hook("zk-1"))
+    scenario.horizon = 40
+    scenario.run()
+    (pause,) = scenario.find_events("pause", "elections", node="node-1")
+    assert "zk-1 on node-2" in pause.text
+
+
 def test_resume_accepts_extra_election_without_second_pause() -> None:
     change_leader = make_leader_change_hook("zk-0")
 

@@ -20,10 +20,10 @@ PINNED_SPEC = PodSpec(node_selector={HOSTNAME_TOPOLOGY: "node-1"})
 LARGE_SPEC = PodSpec(cpu=3000)
 
 
-def plan_with_brokers(*specs, allowed=1, options=PLAN_OPTIONS, cpus=(8000, 0, 0, 0)):
+def plan_with_brokers(*specs, allowed=1, options=PLAN_OPTIONS, cpus=(8000, 0, 0, 0), labels=LABELS):
     owner = OwnerReference("ReplicaSet", "broker", "broker")
     brokers = tuple(
-        Pod("default", f"b-{n}", f"b-{n}", "", "node-1", "Running", True, labels=LABELS, owner=owner, spec=spec)
+        Pod("default", f"b-{n}", f"b-{n}", "", "node-1", "Running", True, labels=labels, owner=owner, spec=spec)
         for n, spec in enumerate(specs)
     )
     size = len(specs)
@@ -33,7 +33,7 @@ def plan_with_brokers(*specs, allowed=1, options=PLAN_OPTIONS, cpus=(8000, 0, 0,
         "desired_healthy": size - allowed,
         "expected_pods": size,
     }
-    budget = DisruptionBudget("default", "broker", "broker", selector=Selector.from_labels(LABELS), **counts)
+    budget = DisruptionBudget("default", "broker", "broker", selector=Selector.from_labels(labels), **counts)
 
     def add_brokers(snapshot):
         on_node, budgets = snapshot.pods_by_node["node-1"], snapshot.budgets["default"]
@@ -62,6 +62,12 @@ def plan_with_brokers(*specs, allowed=1, options=PLAN_OPTIONS, cpus=(8000, 0, 0,
 )
 def test_unplaceable_pods_are_counted_in_eviction_order(specs, allowed, deadlocks):
     assert [stop.code for stop in plan_with_brokers(*specs, allowed=allowed).stops] == [DEADLOCK_CODE] * deadlocks
+
+
+def test_pdb_that_rook_replaces_only_warns():
+    plan = plan_with_brokers(PINNED_SPEC, PINNED_SPEC, labels={"app": "rook-ceph-osd"})
+    assert plan.can_start and not plan.unacknowledged
+    assert DEADLOCK_CODE in {finding.code for finding in plan.list_findings()}
 
 
 def test_moved_pods_consume_node_capacity():
