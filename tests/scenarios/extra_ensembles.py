@@ -148,6 +148,8 @@ def wait_for_plan(cluster, shape, node, *options):
     def read_plan():
         document = cluster.zktui("-n", shape.name, "maintain", node, "--plan", "-o", "json", *options).json()
         codes = {finding["code"] for finding in document["findings"]}
-        return document if not codes & {"no-quorum", "quorum-unknown", "degraded", "gate-closed"} else None
+        kinds = {code.partition(":")[0] for code in codes}
+        unhealthy = {"no-quorum", "quorum-unknown", "ensemble-down", "degraded", "gate-closed"}
+        return None if kinds & unhealthy else document
 
     return wait_for("a healthy ensemble", read_plan)

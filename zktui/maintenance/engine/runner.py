@@ -398,9 +398,10 @@ class Engine:
         try:
             if effect.scope.for_gates and effect.scope.uncached and self._is_member_announced():
                 await self._sessions.read_now()  # Its count dies with it. Reading it later would age the evidence.
-            snapshot = await read_snapshot(
-                self._cluster, self._member_client, self._clock, effect.scope, self._state.snapshot
-            )
+            previous = self._state.snapshot
+            if previous is None and (failed_paths := self._state.start.failed_paths):
+                previous = ClusterSnapshot(self._clock.now(), self._clock.timestamp(), paths=failed_paths)
+            snapshot = await read_snapshot(self._cluster, self._member_client, self._clock, effect.scope, previous)
 
             ensembles = self._state.ensembles
             self._timeline.sample(snapshot, ensembles)

@@ -65,7 +65,8 @@ def find_down_stop(
     code = format_down_code(ensemble)
     if code in acknowledged:
         return Finding(FindingLevel.WARN, text, code=code, needs_acknowledgment=True)
-    return Finding.to_acknowledge(FindingLevel.STOP, text, f"restore its quorum; or --acknowledge {code}", code)
+    remedy = f"restore its quorum; or --acknowledge {code}"
+    return Finding(FindingLevel.STOP, text, remedy, code, needs_acknowledgment=True)
 
 
 def is_eviction_acknowledged(

@@ -103,6 +103,7 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
             resume_message=message,
             abandoning=inputs.abandoning,
             continued_node=_find_continued_node(run),
+            failed_paths=record.failed_paths,
         ),
         leases=LeaseState(
             takeover_versions=inputs.takeover_versions,

@@ -12,6 +12,7 @@ from msgspec import UNSET, Meta, Struct, UnsetType, to_builtins
 from msgspec.structs import astuple
 
 from zktui.core.kube.objects import NodeInfo
+from zktui.core.zookeeper.peer_paths import PeerPath
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.node_checks import PoolRecord
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome
@@ -118,6 +119,7 @@ class StoredRun(_Stored, rename={"current": "at", "owner_groups": "crews", "evic
     discarded: bool = False
     up: tuple[tuple[str, ...], ...] = ()
     unplanned: tuple[dict[str, Any], ...] = ()
+    failed_paths: tuple[tuple[PeerPath, str], ...] = ()
 
 
 def node_info_to_json(info: NodeInfo) -> JsonValue:

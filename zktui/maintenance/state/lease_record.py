@@ -7,6 +7,7 @@ can tell what may have happened. It has to fit in an annotation, and Kubernetes 
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -15,6 +16,7 @@ from msgspec.structs import asdict, astuple
 
 from zktui.core.kube.objects import Lease, NodeInfo, PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
+from zktui.core.zookeeper.peer_paths import PathResult, PathResults, PathStatus, PeerPath
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, PoolRecord, Workload
 from zktui.maintenance.model.node_work import NodeCommandResult, NodeHealth, NodeWork
@@ -56,6 +58,8 @@ CHECKS_RECORD_VERSION = 3
 MAX_RECORD_BYTES = 200_000
 MAX_RECORDED_UNPLANNED = 20
 """The most unplanned events, and names in each, that a record keeps. The journal has all."""
+MAX_RECORDED_PATHS = 60
+"""The most failed election paths that a record keeps. Five voters have no more."""
 PLACEHOLDER_UID = "00000000-0000-0000-0000-000000000000"
 
 
@@ -100,6 +104,8 @@ class LeaseRecord(Struct, frozen=True, kw_only=True):
     up_at_start: Mapping[EnsembleKey, frozenset[str]] = {}
     unplanned: tuple[UnplannedEvent, ...] = ()
     pools: PoolRecord | None = None
+    failed_paths: PathResults = {}
+    """The election paths whose last test failed. Each is due to be tested again."""
 
     def get_step(self, node: NodeRun) -> NodeStep:
         """Return the node's step, or the step at which it was stopped."""
@@ -136,6 +142,7 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
     )
 
     if status is not RunStatus.DONE:
+        stored.failed_paths = _encode_failed_paths(state)
         checks = StoredChecks(off=tuple(sorted(options.no_wait_for)), pools=state.observed.pools)
         if options.has_work:
             stored.work = StoredWorkOptions(
@@ -145,6 +152,12 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
             checks.timeout = options.hold_timeout
         stored.checks = to_builtins(checks, order="deterministic")
     return json.dumps(to_builtins(stored), ensure_ascii=False, separators=(",", ":"))
+
+
+def _encode_failed_paths(state: MachineState) -> tuple[tuple[PeerPath, str], ...]:
+    results = state.snapshot.paths if state.snapshot is not None else state.start.failed_paths
+    failures = [(path, result.reason) for path, result in results.items() if result.status is PathStatus.FAILED]
+    return tuple(failures[-MAX_RECORDED_PATHS:])
 
 
 def _encode_up_at_start(state: MachineState) -> tuple[tuple[str, ...], ...]:
@@ -398,6 +411,7 @@ def _decode_run(stored: StoredRun) -> LeaseRecord:
         status=stored.status,
         options=_decode_options(stored, checks),
         ensembles=stored.ensembles,
+        failed_paths={path: PathResult(PathStatus.FAILED, reason, -math.inf) for path, reason in stored.failed_paths},
         nodes=tuple(_decode_node(node, stored.ensembles) for node in stored.nodes),
         current=stored.current,
         stopped_step=stored.nodes[stored.current].stopped if stored.current < len(stored.nodes) else None,

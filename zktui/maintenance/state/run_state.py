@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from msgspec import Struct
 
 from zktui.core.kube.objects import Lease, Node, Pod, PodKey
+from zktui.core.zookeeper.peer_paths import PathResults
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
 from zktui.maintenance.model.node_checks import PoolRecord, ReadyPeriod
 from zktui.maintenance.model.node_work import NodeWork
@@ -169,6 +170,8 @@ class StartState(Struct, frozen=True):
     """The node that an earlier process may have announced as ready, so that someone may be working on it."""
     warnings: tuple[Finding, ...] = ()
     """What the resume found in the members' containers. A new run has shown that in its review."""
+    failed_paths: PathResults = {}
+    """The election paths that had failed when the previous process ended."""
 
 
 class ForbiddenPeriod(NamedTuple):

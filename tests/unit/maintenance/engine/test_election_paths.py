@@ -12,11 +12,12 @@ from tests.unit.maintenance.engine.helpers import (
     wait_for_run_end,
     wait_for_shortage,
 )
+from tests.unit.maintenance.engine.work_helpers import resume_by_id
 from tests.unit.maintenance.plan_helpers import ALL_NODES
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.kube.required_objects import RequiredObject
-from zktui.core.zookeeper.peer_paths import PathKind
+from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus
 from zktui.maintenance.model.run import JournalKind, RunStatus
 
 
@@ -104,4 +105,20 @@ async def test_service_that_is_deleted_after_the_review_holds_the_member_until_i
 
     harness.cluster.on_evict = lambda _: None
     harness.cluster.deleted_objects.clear()
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+
+
+async def test_timeout_after_a_resume_does_not_clear_a_failure(tmp_path, monkeypatch):
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, ("node-1",), replace(FAST_OPTIONS, timeout=20))
+    monkeypatch.setattr(harness.world, "try_path", lambda _: PathResult(PathStatus.FAILED, "lookup failed"))
+    assert (await wait_for_run_end(harness)).reason_code == "timeout"
+
+    monkeypatch.setattr(harness.world, "try_path", lambda _: PathResult(PathStatus.UNVERIFIED, "no response"))
+    await resume_by_id(harness, engine.run.id)
+    assert (await wait_for_run_end(harness)).reason_code == "timeout"
+    assert list_member_evictions(harness) == []
+
+    monkeypatch.setattr(harness.world, "try_path", lambda _: PathResult(PathStatus.OPEN))
+    await resume_by_id(harness, engine.run.id)
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
