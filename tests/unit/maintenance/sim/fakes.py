@@ -54,7 +54,7 @@ MAX_LOOP_ITERATIONS = 60
 """A task that never waits must not stop the clock."""
 
 
-async def _wait_until_idle() -> None:
+async def wait_until_idle() -> None:
     ready = asyncio.get_running_loop()._ready  # asyncio has no public way to tell that no callback is due
     for _ in range(MAX_LOOP_ITERATIONS):
         await asyncio.sleep(0)
@@ -93,11 +93,11 @@ class VirtualClock:
         """Advance virtual time until `condition` holds. Raise AssertionError after `timeout` virtual seconds."""
         deadline = self._now + timeout
         while not condition():
-            await _wait_until_idle()
+            await wait_until_idle()
             if condition():
                 return
             for _ in range(MAX_LOOP_ITERATIONS if not self._sleepers else 0):  # several batches of commands in a row
-                await _wait_until_idle()
+                await wait_until_idle()
             if condition():
                 return
             assert self._sleepers, "deadlock: all tasks are waiting and none is sleeping"

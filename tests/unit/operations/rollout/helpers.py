@@ -48,6 +48,7 @@ class FakeApplyClient:
         self._sim = sim
         self._objects: Any = sim.make_clients().objects
         self.create = self._objects.create
+        self.list = self._objects.list
         self._missing = missing
         self._rejected_resource = rejected_resource
         self.applied: list[str] = []

@@ -10,6 +10,7 @@ from typing import Any, cast
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_config, make_pod, make_statefulset
+from tests.unit.maintenance.sim.fakes import wait_until_idle
 from zktui.core.interfaces import (
     DynamicClient,
     EvictionReceipt,
@@ -123,6 +124,7 @@ class RolloutSimulator:
         return 1_700_000_000.0 + self.time
 
     async def sleep(self, seconds: float) -> None:
+        await wait_until_idle()  # Concurrent requests take no time, so they end first.
         self.time += seconds
         for hook in self.hooks:
             hook(self)
