@@ -96,7 +96,16 @@ class StoredNode(_Stored):
     pods: tuple[StoredPod, ...] = ()
 
 
-class StoredRun(_Stored, rename={"current": "at", "owner_groups": "crews", "evicted": "sent", "intent": "doing"}):
+class StoredRun(
+    _Stored,
+    rename={
+        "current": "at",
+        "owner_groups": "crews",
+        "evicted": "sent",
+        "intent": "doing",
+        "failed_paths": "failedPaths",
+    },
+):
     v: int
     run: str
     who: str

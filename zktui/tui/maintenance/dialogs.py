@@ -40,13 +40,14 @@ def describe_next_node(run: Run) -> str:
 
 
 def build_uncordon_dialog(action: Action, run: Run) -> ConfirmScreen:
-    """Confirm uncordoning a node other than the current one, by typing its name."""
+    """Confirm uncordoning a node other than the current one. Unless it was cordoned ahead, its name must be typed."""
     lines = [build_line(end_sentence(capitalize_action(action)), Tone.STRONG)]
     title = "Uncordon this node?"
     if any(node.name == action.target and node.step is NodeStep.LEFT_CORDONED for node in run.nodes):
         warning = "The node was left cordoned because its maintenance is incomplete. It may still go down."
     elif action.target in run.cordoned:
-        warning = "This run cordoned the node, and has yet to drain it."
+        lines.append(build_line("This run cordoned the node early. A member that is scheduled there must move twice."))
+        return ConfirmScreen(title, lines, "uncordon", "cancel")
     else:
         warning = "This run did not cordon the node. Someone may be working on it."
     lines.append(build_warning(warning))

@@ -19,7 +19,7 @@ from tests.unit.maintenance.engine.work_helpers import (
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.journals import find_events
 from zktui.cli.handlers.run_follower import format_ending, get_exit_code
-from zktui.maintenance.model.options import Hold, HoldKind
+from zktui.maintenance.model.options import Hold, HoldKind, NodeCheck
 from zktui.maintenance.model.outcome import UnplannedKind
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.report.markdown import to_markdown
@@ -227,7 +227,7 @@ async def measure_uncordon_delay(tmp_path, options, *, loses_quorum):
 @pytest.mark.parametrize(
     ("options", "loses_quorum", "earliest", "latest"),
     [
-        (REBOOT, False, 0, 2),
+        (replace(REBOOT, no_wait_for=frozenset({NodeCheck.AGENTS})), False, 0, 2),  # That check takes its own 10 s.
         (REBOOT, True, 0, 2),
         (replace(REBOOT, hold=Hold(HoldKind.SECONDS, 45.0)), True, 45, 62),
         (EXEC, False, 10, 23),
