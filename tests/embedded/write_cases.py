@@ -12,8 +12,8 @@ from tests.scenarios.cluster import CommandResult, wait_for
 from tests.scenarios.waits import LEASES_PATH, PODS_PATH, STATEFUL_SET_PATH
 from zktui.cli.arguments import get_subcommands
 from zktui.cli.parser import build_parser
-from zktui.maintenance.model.run import LEASE_NAME
-from zktui.operations.rollout.partition import HELD_ANNOTATION
+from zktui.core.kube.held_partition import HELD_ANNOTATION
+from zktui.maintenance.model.object_names import LEASE_NAME
 
 
 def walk_commands(parent: argparse.ArgumentParser, name: str = "") -> Iterator[tuple[str, argparse.ArgumentParser]]:

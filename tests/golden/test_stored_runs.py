@@ -25,8 +25,9 @@ from zktui.clients.kube.api.resources import LEASES, NODES
 from zktui.core.interfaces.clock import SystemClock
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus
+from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import STATE_ANNOTATION, RunStatus
+from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.state.exec_process import ShellLauncher
 
 HOLDER = "operator@workstation/1"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView
-from zktui.core.diagnosis.absences import CauseFinder
+from zktui.core.diagnosis.lookups import LookupReader
 from zktui.core.inspection.client_count import recount_clients
 from zktui.core.interfaces import (
     ClientProbe,
@@ -38,10 +38,11 @@ from zktui.maintenance.model.errors import (
     RunStartError,
     UnacknowledgedFindingError,
 )
+from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.options import OptionChanges, Options
 from zktui.maintenance.model.plan import Action, Finding, FindingLevel, Plan
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import RUN_ANNOTATION, JournalEvent, Run, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import JournalEvent, Run, RunStatus, UnfinishedRun
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.node_selection import select_nodes
 from zktui.maintenance.planner.own_machine import OwnMachine, check_own_machine
@@ -473,7 +474,7 @@ class MaintenanceService:
             probe = self._probe_factory(options.probe_writes)
 
         earlier = self._read_earlier_events(state.run.id) if state.start.part > 1 else []
-        causes = CauseFinder(self._logs, self._clock, self._objects, self._cluster) if self._logs is not None else None
+        reader = LookupReader(self._logs, self._clock, self._objects, self._cluster) if self._logs is not None else None
         sessions = RunSessions(state, self._members, self._clock, logs=self._logs, probe=probe, earlier_events=earlier)
         return Engine(
             state,
@@ -484,7 +485,7 @@ class MaintenanceService:
             probe=probe,
             event_recorder=self._event_recorder,
             store_watch=self._store_watch,
-            causes=causes,
+            lookups=reader,
             launcher=self._launcher,
             sessions=sessions,
         )

@@ -127,6 +127,11 @@ def format_count(number: int, singular: str, plural: str = "") -> str:
     return f"{number} {noun}"
 
 
+def capitalize_first(phrase: str) -> str:
+    """Start a phrase with a capital letter, and leave the names in it unchanged."""
+    return phrase[:1].upper() + phrase[1:]
+
+
 def to_sentence(text: str) -> str:
     """End the text with one period. Its first letter stays as it is, because it may belong to a name."""
     return f"{text.rstrip('.')}."

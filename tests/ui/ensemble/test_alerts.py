@@ -16,7 +16,7 @@ from zktui.tui.ensemble.alerts import API_SOURCES, MINOR_ALERT_DELAY, Alert, Run
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.ensemble.health_bar import HealthLine
 from zktui.tui.ensemble.picker import EnsemblesScreen
-from zktui.tui.support.member_problems import FirstSeenTracker
+from zktui.tui.support.first_seen import FirstSeenTracker
 
 pytestmark = pytest.mark.usefixtures("utc_timezone")
 

@@ -19,7 +19,8 @@ from tests.unit.maintenance.schedules.runner import Schedule
 from zktui.core.cache.store import Store
 from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.model.run import RUN_ANNOTATION, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.object_names import RUN_ANNOTATION
+from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.tui.maintenance.panels import details, header, pdb
 from zktui.tui.maintenance.panels.move_state import MoveStatus

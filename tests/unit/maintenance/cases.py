@@ -29,18 +29,10 @@ from zktui.core.zookeeper.peer_paths import PathResult, PathStatus
 from zktui.core.zookeeper.types import DataDirs, Ensemble, PeerAddress, ServerMode
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.gates.evaluate import GateInput
+from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.model.options import NO_HOLD, Options
 from zktui.maintenance.model.plan import NodePlan, Placement, Plan, PlannedMember
-from zktui.maintenance.model.run import (
-    LEASE_NAME,
-    RUN_ANNOTATION,
-    STATE_ANNOTATION,
-    NodeRun,
-    PodRun,
-    PodStep,
-    Run,
-    RunStatus,
-)
+from zktui.maintenance.model.run import NodeRun, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.paths import list_paths
 from zktui.maintenance.snapshot.scope import SnapshotScope

@@ -7,19 +7,26 @@ import os
 import shlex
 import signal
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from zktui.cli.handlers.console import handle_interrupts, read_line
 from zktui.cli.handlers.output import echo
-from zktui.cli.handlers.status import format_quorum, wait_for_fresh_view, wait_for_sync
+from zktui.cli.handlers.status import wait_for_fresh_view, wait_for_sync
+from zktui.cli.handlers.status_text import format_quorum
 from zktui.config.settings import READ_ONLY_REASON_VARIABLE
 from zktui.core.cache.view import ClusterView
-from zktui.core.diagnosis.quorum_loss import advise_on_quorum_loss
+from zktui.core.diagnosis.diagnose import diagnose
+from zktui.core.diagnosis.facts import NO_ACTIVITY, Activity, Facts, Lookup
+from zktui.core.diagnosis.problem import Problem, SubjectKind, drop_repetitions
+from zktui.core.diagnosis.rules.quorum_loss import QUORUM_CODES
 from zktui.core.zookeeper.types import Member, ServerMode
+from zktui.monitoring.activity import READ_TIMEOUT
+from zktui.monitoring.member_lookups import MemberLookups
+from zktui.monitoring.other_runs import RunScanner
 from zktui.session import Session
 from zktui.util.errors import EXIT_INTERRUPTED, EXIT_OK
-from zktui.util.text import format_time, sanitize
+from zktui.util.text import capitalize_first, format_time, sanitize, to_sentence
 
 POLL_INTERVAL = 1.0
 """Seconds between checks for changes."""
@@ -37,7 +44,9 @@ Changes in the cluster are printed as they happen. Type one of these, then Enter
   quit            Exit."""
 
 
-def describe_cluster(view: ClusterView) -> Iterator[str]:
+def describe_cluster(
+    view: ClusterView, lookups: Sequence[Lookup] = (), activity: Activity = NO_ACTIVITY
+) -> Iterator[str]:
     """Yield sentences that describe the cluster. A sentence stays identical until its subject changes."""
     for kind in view.list_stale_sources():
         yield f"Data on {kind.label} is stale or missing: {view.sources[kind].error.rstrip('.')}."
@@ -47,8 +56,12 @@ def describe_cluster(view: ClusterView) -> Iterator[str]:
     for ensemble_view in view.ensembles:
         name = f"{ensemble_view.ensemble.namespace}/{ensemble_view.ensemble.name}"
         yield f"Ensemble {name}. {format_quorum(ensemble_view)}."
-        if advice := advise_on_quorum_loss(ensemble_view, view):
-            yield " ".join(advice.sentences)
+        problems = drop_repetitions(diagnose(Facts.from_view(view, ensemble_view, lookups, activity)))
+        prefix = f"In {name}: " if len(view.ensembles) > 1 else ""
+        for problem in problems:
+            yield prefix + _describe_problem(problem)
+        if not problems:
+            yield f"No problem found in {name}."
         for member in ensemble_view.members:
             yield _describe_member(member, view.at)
         for budget in ensemble_view.budgets:
@@ -58,6 +71,22 @@ def describe_cluster(view: ClusterView) -> Iterator[str]:
     yield f"Cordoned nodes: {cordoned}."
     if not view.list_stale_sources():
         yield "All data is current."
+
+
+def _describe_problem(problem: Problem) -> str:
+    """Leave out a member's evidence, whose times and counts would have the problem printed again and again."""
+    sentences = [] if problem.code in QUORUM_CODES else [problem.message]
+    if problem.kind is not SubjectKind.MEMBER:
+        sentences += problem.evidence
+    if problem.quote is not None:
+        sentences.append(capitalize_first(problem.quote.describe()))
+
+    parts = [*map(to_sentence, sentences), f"Next: {problem.next_step}"]
+    if problem.caution is not None:
+        parts.append(problem.caution)
+    if problem.command is not None:
+        parts.append(f"Run: {problem.command}")
+    return " ".join(parts)
 
 
 def _describe_member(member: Member, now: float) -> str:
@@ -75,6 +104,8 @@ class PlainShell:
     def __init__(self, session: Session) -> None:
         self._session = session
         self._printed = set[str]()
+        self._lookups = MemberLookups(session)
+        self._run_scanner = RunScanner(session)
         self._child: asyncio.subprocess.Process | None = None
         self._interrupted = False
 
@@ -84,10 +115,33 @@ class PlainShell:
         mode = ", read-only" if session.settings.read_only else ""
         echo(sanitize(f"Context {session.context.name}{mode}."))
         await wait_for_sync(session, "missing data is shown as unknown")
+        await self._lookups.read(session.store.get_view())
+        await self._scan_if_due()
         await wait_for_fresh_view(session)
         self._print_changes(prefix="")
         echo(USAGE_HINT)
 
+        scans = asyncio.create_task(self._follow_runs())
+        try:
+            return await self._serve_commands()
+        finally:
+            scans.cancel()
+            await self._lookups.close()
+            with suppress(asyncio.CancelledError):
+                await scans
+
+    async def _follow_runs(self) -> None:
+        while True:
+            await asyncio.sleep(POLL_INTERVAL)
+            await self._scan_if_due()
+
+    async def _scan_if_due(self) -> None:
+        view = self._session.store.get_view()
+        if view.ensembles and self._run_scanner.claim_scan(view):
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._run_scanner.scan(), 2 * READ_TIMEOUT)
+
+    async def _serve_commands(self) -> int:
         with handle_interrupts(self._on_interrupt):
             while not self._interrupted:
                 line = await self._read_command()
@@ -113,7 +167,8 @@ class PlainShell:
         return None
 
     def _print_changes(self, prefix: str) -> None:
-        sentences = list(describe_cluster(self._session.store.rebuild_view()))
+        view = self._session.store.rebuild_view()
+        sentences = list(describe_cluster(view, self._lookups.update(view), self._run_scanner.activity))
         for sentence in sentences:
             if sentence not in self._printed:
                 echo(sanitize(prefix + sentence))
@@ -146,3 +201,4 @@ class PlainShell:
         code = await self._child.wait()
         self._child = None
         echo(f"Command exited with code {code}.")
+        self._run_scanner.request_scan()

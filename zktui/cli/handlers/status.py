@@ -7,24 +7,21 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
+from zktui.cli.handlers.output import echo, echo_json, warn
+from zktui.cli.handlers.status_json import build_status_document
+from zktui.cli.handlers.status_text import format_status
 from zktui.core.advice import command_hints
-from zktui.core.advice.crowding import SPREAD_ACTION
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
-from zktui.core.diagnosis import voter_list
-from zktui.core.diagnosis.quorum_loss import advise_on_quorum_loss
-from zktui.core.discovery import remote_voters
+from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
 from zktui.core.discovery.detect import runs_keeper
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.inspection.client_count import recount_clients
 from zktui.core.interfaces import Success
 from zktui.core.interfaces.deltas import SourceKind
-from zktui.core.kube.objects import DisruptionBudget, Node
-from zktui.core.zookeeper.log_quote import iter_quote_blocks
-from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod, is_conclusive, resolve_voter_view
-from zktui.core.zookeeper.standalone import describe_separate_data, describe_separate_servers
-from zktui.core.zookeeper.types import EnsembleConfig, Member, ServerMode
-from zktui.maintenance.model.read_errors import find_list_failure
+from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive, resolve_voter_view
+from zktui.core.zookeeper.types import Member, ServerMode
+from zktui.monitoring.activity import Leases, read_activity, read_leases
+from zktui.monitoring.member_lookups import MemberLookups
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -36,7 +33,7 @@ from zktui.util.errors import (
     ZktuiError,
 )
 from zktui.util.structs import replace
-from zktui.util.text import format_age, join_names, sanitize, summarize_names
+from zktui.util.text import join_names, sanitize, summarize_names
 
 if TYPE_CHECKING:
     from zktui.cli.handlers.status_explain import DetectionReport
@@ -64,6 +61,30 @@ async def run_status(session: Session, output: str = "text", *, explain: bool = 
 
     The code is 0 if every ensemble has a quorum, 3 if one has none or is unknown, and 4 if a permission is missing.
     """
+    lease_read = asyncio.create_task(_read_leases_early(session))
+    try:
+        responded = await _wait_for_members(session)
+        explanation = await _read_explanation(session) if explain else None
+        view = await _recount_clients(session, await wait_for_fresh_view(session, responded))
+        leases: Leases = await lease_read if view.ensembles else {}
+    finally:
+        lease_read.cancel()
+    diagnosis = await _read_diagnosis(session, view, leases)
+
+    if not view.ensembles:
+        if explanation is not None:
+            _print_status(view, diagnosis, session, output, explanation)
+        raise build_no_ensemble_error(session)
+
+    denied = await _list_permission_errors(session, view)
+    _print_status(view, diagnosis, session, output, explanation)
+    if explanation is None and (keepers := _describe_keepers(session)):
+        warn(keepers)
+    return _report_failed_reads(view, denied)
+
+
+async def _wait_for_members(session: Session) -> set[str]:
+    """Wait for the lists and the first polls, and return the UIDs of the members that have responded."""
     responded: set[str] = set()
 
     def is_ready(view: ClusterView) -> bool:
@@ -74,20 +95,25 @@ async def run_status(session: Session, output: str = "text", *, explain: bool = 
     await _retry_slow_members(session)
     with suppress(TimeoutError):
         await session.store.wait_for(_is_leader_settled, LEADER_TIMEOUT)
+    return responded
 
-    explanation = await _read_explanation(session) if explain else None
-    view = await _add_causes(session, await wait_for_fresh_view(session, responded))
-    view = await _recount_clients(session, view)
-    if not view.ensembles:
-        if explanation is not None:
-            _print_status(view, session, output, explanation)
-        raise build_no_ensemble_error(session)
 
-    denied = await _list_permission_errors(session, view)
-    _print_status(view, session, output, explanation)
-    if explanation is None and (keepers := _describe_keepers(session)):
-        warn(keepers)
-    return _report_problems(view, denied)
+async def _read_leases_early(session: Session) -> Leases:
+    """Read the Leases while the members are polled, so that they add no round trip."""
+    with suppress(TimeoutError):
+        await session.store.wait_for(lambda view: bool(view.ensembles), LIST_TIMEOUT)
+    return await read_leases(session, _list_namespaces(session.store.get_view()))
+
+
+async def _read_diagnosis(session: Session, view: ClusterView, early_leases: Leases) -> Diagnosis:
+    late_leases = await read_leases(session, _list_namespaces(view) - early_leases.keys())
+    lookups = await MemberLookups(session).read(view)
+    activity = await read_activity(session, view, {**early_leases, **late_leases})
+    return diagnose_all(view, lookups, activity)
+
+
+def _list_namespaces(view: ClusterView) -> set[str]:
+    return {ensemble.key.namespace for ensemble in view.ensembles}
 
 
 async def _list_permission_errors(session: Session, view: ClusterView) -> list[str]:
@@ -98,7 +124,7 @@ async def _list_permission_errors(session: Session, view: ClusterView) -> list[s
     return errors
 
 
-def _report_problems(view: ClusterView, denied: Sequence[str]) -> int:
+def _report_failed_reads(view: ClusterView, denied: Sequence[str]) -> int:
     """Warn of denied requests or else of stale data, and return the exit code."""
     for reason in dict.fromkeys(denied):
         warn(f"Not permitted: {sanitize(reason)}")
@@ -162,12 +188,14 @@ async def _read_explanation(session: Session) -> DetectionReport:
     return await read_detection_report(session)
 
 
-def _print_status(view: ClusterView, session: Session, output: str, explanation: DetectionReport | None) -> None:
+def _print_status(
+    view: ClusterView, diagnosis: Diagnosis, session: Session, output: str, explanation: DetectionReport | None
+) -> None:
     if output == "json":
         extra_fields: JsonObject = {"workloads": explanation.build_documents(view)} if explanation is not None else {}
-        echo_json(build_status_document(view, session) | extra_fields, indent=2)
+        echo_json(build_status_document(view, diagnosis, session) | extra_fields, indent=2)
     else:
-        text = _format_status(view, session)
+        text = format_status(view, diagnosis, session)
         echo(text if explanation is None else f"{text}\n\n{explanation.format_text(view)}")
 
 
@@ -305,307 +333,3 @@ def _describe_keepers(session: Session) -> str:
     others = (sts for sts in session.store.list_statefulsets() if detect_ensemble(sts) is None)
     names = sorted(f"{sts.namespace}/{sts.name}" for sts in others if runs_keeper(sts.template))
     return sanitize(f"ClickHouse Keeper is not supported: {summarize_names(names)}.") if names else ""
-
-
-def build_status_document(view: ClusterView, session: Session) -> JsonObject:
-    """Return the JSON document of `zktui status -o json`. Its keys are stable."""
-    nodes_known = find_list_failure(view, SourceKind.NODES) is None
-    return {
-        "apiVersion": "zktui/v1",
-        "kind": "Status",
-        "context": session.context.name,
-        "ensembles": [_build_ensemble_document(ensemble, view) for ensemble in view.ensembles],
-        "nodes": [_build_node_document(node) for node in view.nodes] if nodes_known else None,
-        "stale": [kind.value for kind in view.list_stale_sources()],
-    }
-
-
-def _build_ensemble_document(view: EnsembleView, cluster_view: ClusterView) -> JsonObject:
-    quorum = view.quorum
-    pods_known = find_list_failure(cluster_view, SourceKind.PODS) is None
-    budgets_known = find_list_failure(cluster_view, SourceKind.BUDGETS) is None
-    warnings = [describe_separate_data(view.members), *(f"{node.describe()}." for node in view.crowded_nodes)]
-    if pods_known:
-        warnings += _describe_voter_list(view)
-    return {
-        "namespace": view.ensemble.namespace,
-        "name": view.ensemble.name,
-        "uid": view.key.uid,
-        "quorum": {
-            "health": quorum.health.value,
-            "voters": quorum.voters,
-            "serving": quorum.serving,
-            "majority": quorum.majority,
-            "canLose": quorum.failure_tolerance,
-            "mayGo": [*quorum.weighted.removable_ids] if quorum.weighted is not None else None,
-            "epoch": quorum.epoch,
-            "message": describe_separate_servers(view.members) or quorum.describe(),
-        },
-        "warnings": [*filter(None, warnings)],
-        "leader": quorum.leader or None,
-        "members": [_build_member_document(member, view.config) for member in view.members] if pods_known else None,
-        "creationFailures": [{"name": name, "message": cause} for name, cause in view.creation_failures],
-        "budgets": [_build_budget_document(budget) for budget in view.budgets]
-        if pods_known and budgets_known
-        else None,
-    }
-
-
-def _build_member_document(member: Member, config: EnsembleConfig | None) -> JsonObject:
-    pod = member.pod
-    report = member.report
-    voters = resolve_voter_view(member, config).voters if config is not None else None
-    return {
-        "pod": pod.name,
-        "uid": pod.uid,
-        "node": pod.node or None,
-        "role": report.mode.value,
-        "myid": member.myid,
-        "countsVoters": [*sorted(voters)] if voters else None,
-        "ready": pod.ready,
-        "status": pod.status,
-        "restarts": pod.restarts,
-        "zxid": None if report.zxid is None else f"0x{int(report.zxid):x}",
-        "lag": member.lag,
-        "connections": report.connections,
-        "latencyMs": None if report.latency is None else report.latency[1],
-        "version": report.version or None,
-        "source": report.source or None,
-        "message": report.error or None,
-        "note": report.note or None,
-    }
-
-
-def _build_budget_document(budget: DisruptionBudget) -> JsonObject:
-    return {
-        "name": budget.name,
-        "disruptionsAllowed": budget.disruptions_allowed,
-        "currentHealthy": budget.current_healthy,
-        "desiredHealthy": budget.desired_healthy,
-        "expectedPods": budget.expected_pods,
-        "minAvailable": budget.min_available or None,
-        "maxUnavailable": budget.max_unavailable or None,
-        "unhealthyPodEvictionPolicy": budget.unhealthy_policy,
-        "current": budget.is_current,
-    }
-
-
-def _build_node_document(node: Node) -> JsonObject:
-    return {"name": node.name, "uid": node.uid, "ready": node.ready, "unschedulable": node.unschedulable}
-
-
-def _format_status(view: ClusterView, session: Session) -> str:
-    blocks = [_format_ensemble(ensemble, view) for ensemble in view.ensembles]
-    return "\n\n".join([f"context {sanitize(session.context.name)}", *blocks])
-
-
-def _format_ensemble(view: EnsembleView, cluster_view: ClusterView) -> str:
-    lines = [f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}   {format_quorum(view)}"]
-    if advice := advise_on_quorum_loss(view, cluster_view):
-        lines += [f"  {sanitize(line)}" for line in (*advice.sentences, f"$ {advice.command}")]
-
-    pods_known = find_list_failure(cluster_view, SourceKind.PODS) is None
-    lines.append(_format_members(view.members, cluster_view) if pods_known else "? Members unknown: cannot list pods")
-    lines += _iter_member_warnings(view)
-    if pods_known and advice is None:  # The advice names the voters without a pod.
-        lines += [f"! {sanitize(warning)}" for warning in _describe_voter_list(view)]
-    lines += _iter_membership_warnings(view)
-
-    lines += [_format_budget(budget) for budget in view.budgets]
-    if not pods_known or find_list_failure(cluster_view, SourceKind.BUDGETS) is not None:
-        lines.append("? PDB unknown")
-    elif not view.budgets:
-        lines.append("! No PDB covers these members. A drain can break quorum.")
-
-    if find_list_failure(cluster_view, SourceKind.NODES) is not None:
-        lines.append("? Cordoned nodes unknown: cannot list nodes")
-    return "\n".join(lines)
-
-
-def _iter_member_warnings(view: EnsembleView) -> Iterator[str]:
-    """Yield the lines about the state and the placement of the members."""
-    transport_errors = [member.report.error for member in view.members if _has_transport_error(member)]
-    if transport_errors:
-        yield f"? Cannot query members: {sanitize(transport_errors[0])}"
-    if warning := describe_separate_data(view.members):
-        yield f"! {sanitize(warning)}"
-    for crowded in view.crowded_nodes:
-        command = crowded.format_command(command_hints.get_connection_flags())
-        yield f"! {sanitize(crowded.describe())}. To {SPREAD_ACTION}:"
-        yield f"  $ {sanitize(command)}"
-    yield from format_notes(view.members)
-    yield from _iter_quote_lines(view.members)
-
-
-def _iter_membership_warnings(view: EnsembleView) -> Iterator[str]:
-    """Yield the lines about missing pods, voters elsewhere, differing voter lists and invalid overrides."""
-    for name, cause in view.creation_failures:
-        yield f"! {sanitize(name)} cannot be created: {cause}"
-    for message in remote_voters.describe_remote_voters(view.remote_voters):
-        yield f"! {sanitize(message)}"
-    if view.voter_conflicts:
-        conflicts = "; ".join(map(sanitize, view.voter_conflicts))
-        yield f"! Members have different voter lists: {conflicts}"
-    override_errors = [error for member in view.members for error in member.pod.override.errors]
-    for error in dict.fromkeys(override_errors):
-        yield f"! {sanitize(error)}"
-
-
-def _format_budget(budget: DisruptionBudget) -> str:
-    counts = f"{budget.current_healthy} healthy, minimum {budget.desired_healthy}, {budget.expected_pods} expected"
-    return f"PDB {sanitize(budget.name)} allows {budget.describe_allowed()} ({counts})"
-
-
-def _describe_voter_list(view: EnsembleView) -> Iterator[str]:
-    """Name the voters without a pod, and the servers in no voter list."""
-    if names := _name_voters_without_pod(view):
-        predicate = "are voters" if len(names) > 1 else "is a voter"
-        warning = f"{join_names(names)} {predicate} without a pod in this ensemble."
-        leftovers = voter_list.find_leftover_voters(view.ensemble, view.members, view.config)
-        if leftovers and view.quorum.health is QuorumHealth.QUORUM:
-            warning += f" Next: {voter_list.describe_removal(view.ensemble, leftovers)[0]}"
-        yield warning
-
-    for member in voter_list.find_unlisted_members(view.members, view.config):
-        yield f"{member.pod.name} {voter_list.UNLISTED_STATE}."
-
-
-def _name_voters_without_pod(view: EnsembleView) -> list[str]:
-    """Return the pod or host names of the voters without a pod, except those that have a line of their own."""
-    remote_ids = {voter.server.myid for voter in view.remote_voters}
-    failed = {name for name, _ in view.creation_failures}
-    names: list[str] = []
-    for server in find_voters_without_pod(view.members, view.config):
-        if server.myid in remote_ids:
-            continue
-        is_own = any(voter_list.is_group_host(group, server.host) for group in view.ensemble.parts)
-        name = voter_list.get_pod_name(server.host) if is_own else server.host
-        if name not in failed:
-            names.append(name)
-    return names
-
-
-def format_quorum(view: EnsembleView) -> str:
-    """Format the quorum state and the count of voters. A voter whose state is unknown is never counted as down."""
-    quorum = view.quorum
-    if describe_separate_servers(view.members):
-        return "QUORUM UNKNOWN: separate standalone servers"
-
-    count = _format_voter_count(view)
-    leader = f", leader {quorum.leader}" if quorum.leader else ""
-    if quorum.health is QuorumHealth.QUORUM:
-        crowded = join_names((node.node for node in view.crowded_nodes), conjunction="or")
-        exception = f", but not that of {crowded}" if view.crowded_nodes and quorum.failure_tolerance else ""
-        return sanitize(f"Quorum: {count}{leader}; {quorum.describe()}{exception}")
-    state = "NO QUORUM" if quorum.health is QuorumHealth.NO_QUORUM else "QUORUM UNKNOWN"
-    return sanitize(f"{state}: {quorum.reason}; {count}{leader}")
-
-
-def _format_voter_count(view: EnsembleView) -> str:
-    quorum = view.quorum
-    if not quorum.voters:
-        return "voter count unknown"
-    if quorum.health is QuorumHealth.UNKNOWN:
-        return f"{quorum.voters} voters"
-
-    unknown = _count_unknown_voters(view)
-    if not unknown:
-        return f"{quorum.serving}/{quorum.voters} up"
-    if not quorum.serving:
-        return f"{quorum.voters} voters ({unknown} unknown)"
-    return f"{quorum.serving}/{quorum.voters} up ({unknown} unknown)"
-
-
-def _count_unknown_voters(view: EnsembleView) -> int:
-    if view.config is None:
-        return 0
-    remote_members = [remote.member for remote in view.remote_voters if remote.member is not None]
-    unknown_ids = {member.myid for member in (*view.members, *remote_members) if member.is_unknown}
-    voter_ids = {server.myid for server in view.config.voters}
-    return len(unknown_ids & voter_ids)
-
-
-def _iter_quote_lines(members: Sequence[Member]) -> Iterator[str]:
-    quoted = [(member.pod.name, member.report.quote) for member in members if member.report.quote is not None]
-    for heading, lines in iter_quote_blocks(quoted):
-        yield f"! {sanitize(heading)}"
-        yield from (f"  {line}" for line in lines)
-
-
-def format_notes(members: Sequence[Member]) -> list[str]:
-    """Format each distinct note on how members serve clients, with the members and the source that it comes from."""
-    pods_by_note: dict[str, list[str]] = {}
-    for member in members:
-        note = member.report.note
-        if note and member.report.quote is None:
-            is_usual_source = member.report.source in ("", "srvr") and not member.report.tls_only
-            text = note if is_usual_source else f"{note} (source: {member.report.source})"
-            pods_by_note.setdefault(text, []).append(member.pod.name)
-
-    lines: list[str] = []
-    for note, names in pods_by_note.items():
-        subject = "" if len(names) == len(members) else f"{join_names(names)}: "
-        lines.append(f"! {subject}{sanitize(note)}")
-    return lines
-
-
-def _format_members(members: Sequence[Member], view: ClusterView) -> str:
-    nodes = {node.name: node for node in view.nodes}
-
-    def format_node(member: Member) -> str:
-        node = nodes.get(member.pod.node)
-        return (member.pod.node or "-") + (" (cordoned)" if node is not None and node.unschedulable else "")
-
-    def format_pod_age(member: Member) -> str:
-        return "-" if member.pod.created_at is None else format_age(view.timestamp - member.pod.created_at)
-
-    return format_table(
-        members,
-        TextColumn("MEMBER", lambda member: member.pod.name),
-        TextColumn("ROLE", lambda member: member.report.mode.label),
-        TextColumn("ID", lambda member: _format_optional(member.myid), align_right=True),
-        TextColumn("NODE", format_node),
-        TextColumn("READY", _format_readiness),
-        TextColumn("ZXID", lambda member: _format_optional(member.report.zxid)),
-        TextColumn("LAG", lambda member: _format_optional(member.lag), align_right=True),
-        TextColumn("CONNS", lambda member: _format_optional(member.report.connections), align_right=True),
-        TextColumn("RST", lambda member: str(member.pod.restarts), align_right=True),
-        TextColumn("AGE", format_pod_age),
-    )
-
-
-def _format_readiness(member: Member) -> str:
-    if member.pod.ready:
-        return "yes"
-    return "no" if member.pod.status == "Running" else member.pod.status
-
-
-def _format_optional(value: object | None) -> str:
-    return "-" if value is None else str(value)
-
-
-def _is_healthy(view: EnsembleView) -> bool:
-    expected = max(view.ensemble.statefulset.replicas, view.quorum.voters)
-    return sum(member.role.is_serving for member in view.members) == len(view.members) == expected
-
-
-async def _add_causes(session: Session, view: ClusterView) -> ClusterView:
-    """Return the view with the causes in members' notes and in `creation_failures`. Healthy members cost no request."""
-    if find_list_failure(view, SourceKind.PODS) is not None or all(map(_is_healthy, view.ensembles)):
-        return view
-    from zktui.core.diagnosis.absences import (  # noqa: PLC0415 - keeps `status` fast
-        CauseFinder,
-        add_notes,
-        find_absences,
-    )
-
-    finder = CauseFinder(session.logs, session.clock, session.objects, session.cluster)
-
-    async def explain(ensemble_view: EnsembleView) -> EnsembleView:
-        causes = await finder.explain_all(
-            find_absences(ensemble_view.ensemble, ensemble_view.members, ensemble_view.config)
-        )
-        failures = tuple((entry.absence.name, entry.cause) for entry in causes if entry.absence.pod is None)
-        return replace(ensemble_view, members=add_notes(ensemble_view.members, causes), creation_failures=failures)
-
-    return replace(view, ensembles=tuple(await asyncio.gather(*map(explain, view.ensembles))))

@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from msgspec import Struct
 
 from zktui.cli.handlers.status import wait_for_sync
+from zktui.core.cache.view import ClusterView
+from zktui.core.diagnosis.facts import Activity, Facts
+from zktui.core.diagnosis.problem import Problem
+from zktui.core.diagnosis.rules.activity import find_held_rollout
 from zktui.core.interfaces import ClusterContext
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import Node
+from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.read_errors import ReadFailure, find_list_failure
 from zktui.maintenance.model.run import UnfinishedRun
 from zktui.maintenance.resume.from_journals import JournaledRun
 from zktui.maintenance.resume.from_leases import LeaseObserver, needs_attention, to_unfinished_run
 from zktui.maintenance.state.out_of_service import OutOfServiceNode, list_out_of_service
+from zktui.monitoring.activity import read_rollouts
 from zktui.operations.drills.storage_recovery import DrillRecovery, list_other_cluster_drills, list_unfinished_drills
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FORBIDDEN, EXIT_OK
@@ -36,6 +44,8 @@ class UnfinishedOverview(Struct, frozen=True):
     out_of_service: tuple[OutOfServiceNode, ...] = ()
     """The nodes that zktui took out of service and that are still out of service."""
     read_failures: tuple[ReadFailure, ...] = ()
+    rollouts: Mapping[EnsembleKey, Problem] = {}
+    """The rollouts whose partition holds a member back. They do not affect the exit code."""
 
     @property
     def has_unfinished(self) -> bool:
@@ -81,7 +91,17 @@ async def read_overview(session: Session) -> UnfinishedOverview:
         cordoned=None if scan.nodes is None else tuple(node for node in scan.nodes if node.unschedulable),
         out_of_service=list_out_of_service(scan.nodes or ()),
         read_failures=read_failures,
+        rollouts=await _find_held_rollouts(session, view),
     )
+
+
+async def _find_held_rollouts(session: Session, view: ClusterView) -> Mapping[EnsembleKey, Problem]:
+    activity = Activity(rollouts=await read_rollouts(session, view))
+    rollouts: dict[EnsembleKey, Problem] = {}
+    for ensemble in view.ensembles:
+        for problem in find_held_rollout(Facts.from_view(view, ensemble, activity=activity)):
+            rollouts[ensemble.key] = problem
+    return rollouts
 
 
 async def wait_for_ensembles(session: Session) -> None:

@@ -6,6 +6,8 @@ from collections.abc import Iterable
 
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
+from zktui.cli.handlers.status_json import build_problem_document
+from zktui.cli.handlers.status_text import format_problems
 from zktui.cli.handlers.unfinished import LEASE_POLL_INTERVAL, UnfinishedOverview, read_overview
 from zktui.core.cache.view import ClusterView
 from zktui.core.kube.objects import Node
@@ -69,11 +71,13 @@ def format_overview(overview: UnfinishedOverview, timestamp: float, view: Cluste
         document = build_journaled_document(journal_run, timestamp, can_forget=not journal_run.in_this_cluster)
         blocks.append(format_document(document))
     blocks += [_format_remote_drill(drill) for drill in overview.drills_elsewhere]
+    blocks += [format_problems([rollout]) for rollout in overview.rollouts.values()]
 
     if not overview.has_unfinished:
-        blocks.append(
-            "No unfinished runs." if not overview.read_failures else "Cannot tell whether any run is unfinished."
-        )
+        if overview.read_failures:
+            blocks.append("Cannot tell whether any run is unfinished.")
+        elif not overview.rollouts:
+            blocks.append("No unfinished runs.")
     if overview.read_failures:
         blocks.append(format_read_failures(overview.read_failures))
 
@@ -170,6 +174,10 @@ def build_overview_document(overview: UnfinishedOverview) -> JsonObject:
             for failure in overview.read_failures
         ],
         "drills": [_build_drill_document(drill) for drill in (*overview.drills, *overview.drills_elsewhere)],
+        "rollouts": [
+            {"namespace": key.namespace, **build_problem_document(rollout)}
+            for key, rollout in overview.rollouts.items()
+        ],
     }
 
 

@@ -51,8 +51,6 @@ class EnsembleView(Struct, frozen=True):
     """The voters in other namespaces, which `quorum` takes into account."""
     config_pending: bool = False
     """Whether the first query for the configuration is still in progress."""
-    creation_failures: tuple[tuple[str, str], ...] = ()
-    """The name and the FailedCreate event of each missing pod. Only `status` looks them up."""
 
     @property
     def key(self) -> EnsembleKey:
@@ -113,6 +111,14 @@ class ClusterView(Struct, frozen=True):
 
     def get_node(self, name: str) -> Node | None:
         return next((n for n in self.nodes if n.name == name), None)
+
+    def is_live(self, kind: SourceKind) -> bool:
+        return kind in self.sources and self.sources[kind].state is SourceState.LIVE
+
+    def was_listed(self, kind: SourceKind) -> bool:
+        """Return whether the source has ever delivered data. Otherwise its objects are unknown, not absent."""
+        source = self.sources.get(kind)
+        return source is not None and source.state is not SourceState.STARTING and source.last_seen_at > float("-inf")
 
     def list_stale_sources(self) -> tuple[SourceKind, ...]:
         failed_states = (SourceState.STALE, SourceState.DENIED)

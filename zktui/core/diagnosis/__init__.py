@@ -1,1 +1,1 @@
-"""Explains why a member is down, from its pod, its Events and its log."""
+"""Finds an ensemble's problems. `diagnose` decides, `lookups` reads what it needs, and front ends only render."""

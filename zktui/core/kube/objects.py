@@ -204,6 +204,12 @@ class ContainerExit(Struct, frozen=True):
     started_at: float = 0.0
     finished_at: float = 0.0
     reason: str = ""
+    start_error: str | None = None
+    """The runtime's message, if it could not start the container's command."""
+    memory_limit: str | None = None
+    """The limit of the container, or else of its pod, as a quantity such as `512Mi`."""
+    probes: tuple[str, ...] = ()
+    """The container's probes that can get it killed: `startup`, `liveness` or both."""
 
     def describe(self, server: str) -> str:
         """Return a clause that can follow the pod's name. It names the container unless that is `server`."""
@@ -215,12 +221,21 @@ class ContainerExit(Struct, frozen=True):
         return f"{clause} ({reason})" if reason else clause
 
 
+class ContainerWait(Struct, frozen=True):
+    """Why the kubelet has not started a container, such as ImagePullBackOff."""
+
+    container: str
+    reason: str
+    message: str = ""
+
+
 class InitContainer(Struct, frozen=True):
     """An init container that has started, but has not succeeded."""
 
     name: str
     restarts: int = 0
     running_since: float | None = None
+    last_exit: ContainerExit | None = None
 
 
 class Pod(Struct, frozen=True):
@@ -270,6 +285,10 @@ class Pod(Struct, frozen=True):
     other_ips: tuple[str, ...] = ()
     """In a dual-stack cluster, the address of the other IP family."""
     finalizers: tuple[str, ...] = ()
+    waits: tuple[ContainerWait, ...] = ()
+    """The containers of any kind that are waiting."""
+    restart_counts: tuple[tuple[str, int], ...] = ()
+    """The name and the restart count of each container, including sidecars."""
 
     @property
     def has_log(self) -> bool:
@@ -314,6 +333,15 @@ class Pod(Struct, frozen=True):
     def get_start_time(self, container: str) -> float | None:
         """Return when the container last started, in epoch seconds, or None if it is not running or that is unknown."""
         return next((started_at for name, started_at in self.start_times if name == container), None)
+
+    def get_restarts(self, container: str) -> int:
+        """Return the container's restart count, or that of the whole pod if its own is unknown."""
+        return dict(self.restart_counts).get(container, self.restarts)
+
+    def get_last_exit(self, container: str) -> ContainerExit | None:
+        if self.init_container is not None and self.init_container.name == container:
+            return self.init_container.last_exit
+        return next((ended for ended in (*self.terminated, *self.exits) if ended.container == container), None)
 
     def list_exits(self, since: float) -> list[ContainerExit]:
         """Return the known exits from this time on, oldest first. The kubelet keeps at most two for a container."""
@@ -446,6 +474,16 @@ class StatefulSet(Struct, frozen=True):
     template: PodSpec = PodSpec()
     created_at: float | None = None
     override: Override = NO_OVERRIDE
+    original_partition: int | None = None
+    """The partition from before zktui raised it for a rollout, or None if zktui has not."""
+
+    @property
+    def held_pods(self) -> tuple[str, ...]:
+        """The names of the pods that zktui's partition keeps from being updated."""
+        if self.original_partition is None or self.update_strategy != "RollingUpdate":
+            return ()
+        indexes = range(self.original_partition, min(self.partition, self.replicas))
+        return tuple(f"{self.name}-{self.first_ordinal + index}" for index in indexes)
 
     @property
     def workload(self) -> tuple[str, str]:

@@ -14,7 +14,6 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import OwnerReference, Pod, PodKey, StatefulSet
 from zktui.core.kube.owners import owns_pod
-from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.metrics import RequestCount
 from zktui.core.zookeeper.server_address import host_matches_pod
 from zktui.core.zookeeper.timing import DEFAULT_INIT_LIMIT, DEFAULT_SYNC_LIMIT, DEFAULT_TICK_TIME, ServerTiming
@@ -123,8 +122,6 @@ class MemberReport(Struct, frozen=True):
     """Whether the server runs standalone although its ensemble has other voters. Set by `quorum.assemble_members`."""
     has_ambiguous_connections: bool = False
     """Whether `connections` is None only because zktui opened or closed another connection during the poll."""
-    quote: LogQuote | None = None
-    """The log lines that `note` quotes, once it has been looked up why the member is down."""
     requests: RequestCount | None = None
 
     @property

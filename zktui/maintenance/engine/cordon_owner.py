@@ -5,7 +5,8 @@ from __future__ import annotations
 from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Node
 from zktui.maintenance.engine import lease_renewal
-from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeRun, Run
+from zktui.maintenance.model.object_names import RUN_ANNOTATION
+from zktui.maintenance.model.run import JournalKind, NodeRun, Run
 from zktui.maintenance.state.effects import CordonNode
 from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION

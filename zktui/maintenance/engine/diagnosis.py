@@ -1,53 +1,80 @@
-"""Reporting of the reasons why a member does not rejoin, in the journal and in the pod's note."""
+"""Reports the diagnosis of members that do not rejoin, in the journal and in the pod's note."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
-from zktui.core.diagnosis.absences import Absence, AbsenceCause
+from zktui.core.diagnosis.diagnose import explain_members
+from zktui.core.diagnosis.facts import Lookup
+from zktui.core.diagnosis.problem import Problem
+from zktui.core.diagnosis.rules.members import ABSENCE_CODES, MEMBER_DOWN
+from zktui.core.kube.objects import Pod
+from zktui.maintenance.gates.down_ensembles import is_waived
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep
-from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node
+from zktui.maintenance.state.run_state import PauseReason, StepContext
+from zktui.util.structs import replace
 
 
-def report_causes(ctx: StepContext, causes: Sequence[AbsenceCause]) -> None:
+class _Explained(NamedTuple):
+    problem: Problem
+    namespace: str
+    pod: Pod | None
+
+
+def report_causes(ctx: StepContext, lookups: Sequence[Lookup]) -> None:
     """Add each cause to the note that `observe` has just written, and record it in the journal once."""
     node = ctx.run.node
     if node is None:
         return
 
     evicted = [pod for pod in node.pods if pod.member and pod.step.is_deleted]
-    causes = _add_dead_nodes(ctx, evicted, causes)
-    unexpected = [entry for entry in causes if not _is_pending_as_planned(entry.absence, node, evicted)]
+    explained = _iter_explained(ctx, evicted, lookups)
+    unexpected = [entry for entry in explained if not _is_pending_as_planned(entry, node, evicted)]
     for entry in unexpected:
         _journal_cause(ctx, entry)
 
     for pod in evicted:
-        matches = (entry.cause for entry in unexpected if _is_replacement(entry.absence, pod))
-        _set_cause(ctx, pod, next(matches, "") if pod.step.is_down else "")
+        matches = (entry.problem.explanation for entry in unexpected if _is_replacement(entry, pod))
+        cause = next(matches, None) if pod.step.is_down else None
+        _set_cause(ctx, pod, cause or "")
 
 
-def _add_dead_nodes(ctx: StepContext, evicted: Sequence[PodRun], causes: Sequence[AbsenceCause]) -> list[AbsenceCause]:
-    """Return the causes, with a dead node in place of any other cause of the same absence."""
-    lookups = (_find_dead_node(ctx, pod) for pod in evicted)
-    dead_nodes = [entry for entry in lookups if entry is not None]
-    explained = {entry.absence.name for entry in dead_nodes}
-    return dead_nodes + [entry for entry in causes if entry.absence.name not in explained]
+def _iter_explained(ctx: StepContext, evicted: Sequence[PodRun], lookups: Sequence[Lookup]) -> Iterator[_Explained]:
+    if not lookups and not any(pod.step.is_down for pod in evicted):
+        return
+
+    only_nodes: dict[str, str] = {}
+    for pod in evicted:
+        planned = ctx.state.find_planned_member(pod, ctx.node.name)
+        if pod.successor is not None and planned is not None and planned.placement.needs_uncordon:
+            only_nodes[pod.successor.uid] = ctx.node.name
+
+    for ensemble in ctx.state.ensembles:
+        if is_waived(ctx.state, ensemble):
+            continue
+        facts = replace(ctx.snapshot.build_facts(ensemble), lookups=lookups, only_nodes=only_nodes)
+        pods = {member.pod.name: member.pod for member in facts.members}
+        for problem in explain_members(facts):
+            yield _Explained(problem, ensemble.namespace, pods.get(problem.subject))
 
 
-def _is_pending_as_planned(absence: Absence, node: NodeRun, evicted: Sequence[PodRun]) -> bool:
-    """Return whether the absent member has no other node, and its own is yet to be uncordoned."""
+def _is_pending_as_planned(entry: _Explained, node: NodeRun, evicted: Sequence[PodRun]) -> bool:
+    """Return whether the member has no other node, and its own is yet to be uncordoned."""
     if node.step is NodeStep.REJOIN:
         return False
-    return any(pod.step is PodStep.UNSCHEDULABLE and _is_replacement(absence, pod) for pod in evicted)
+    return any(pod.step is PodStep.UNSCHEDULABLE and _is_replacement(entry, pod) for pod in evicted)
 
 
-def _journal_cause(ctx: StepContext, entry: AbsenceCause) -> None:
-    key = entry.absence.pod.key if entry.absence.pod is not None else None
-    name = ctx.qualify_name(entry.absence.owner_group.namespace, entry.absence.name)
-    text = f"{name} {_describe_state(entry.absence)}: {entry.cause}"
-    subject = key.uid if key else ctx.node.name
-    if ctx.mark_reported(PauseReason("cause", f"{subject} {text}", text)):
-        ctx.note("member-down", text, key)
+def _journal_cause(ctx: StepContext, entry: _Explained) -> None:
+    """Record each explanation once. A member in a crash loop changes its state every few seconds, but not that."""
+    problem = entry.problem
+    key = entry.pod.key if entry.pod is not None else None
+    subject = key.uid if key is not None else f"{ctx.node.name} {entry.namespace}/{problem.subject}"
+    if ctx.mark_reported(PauseReason("cause", f"{subject} {problem.explanation}", problem.summary)):
+        code = MEMBER_DOWN if problem.code in ABSENCE_CODES else problem.code
+        summary = ctx.qualify_name(entry.namespace, problem.summary)  # It starts with the member's name.
+        ctx.note(code, f"{summary}: {problem.explanation}", key)
 
 
 def _set_cause(ctx: StepContext, pod: PodRun, cause: str) -> None:
@@ -60,41 +87,11 @@ def _set_cause(ctx: StepContext, pod: PodRun, cause: str) -> None:
         ctx.update_pod(pod.key.uid, cause=cause)
 
 
-def _describe_state(absence: Absence) -> str:
-    if absence.pod is None:
-        return "cannot be recreated"
-    return "is Pending" if absence.pod.phase == "Pending" else "is down"
-
-
-def _find_dead_node(ctx: StepContext, evicted: PodRun) -> AbsenceCause | None:
-    """Return the cause if the snapshot shows that the replacement's node, or the only one that fits it, is NotReady.
-
-    The background lookup finds a dead node only for a scheduled pod, and only after some seconds.
-    """
-    ensemble = ctx.state.get_ensemble(evicted.ensemble)
-    if ensemble is None or not evicted.step.is_down:
-        return None
-    pod = next((p for p in ctx.snapshot.get_member_pods(ensemble) if p.key == evicted.successor), None)
-    if pod is None or pod.ready:
-        return None
-
-    planned = ctx.state.find_planned_member(evicted, ctx.node.name)
-    needs_own_node = planned is not None and planned.placement.needs_uncordon
-    only_fitting_node = ctx.node.name if needs_own_node else ""
-    node = find_node(ctx.snapshot, pod.node or only_fitting_node)
-    if node is None or node.ready is True:
-        return None
-
-    absence = Absence(ensemble.get_owner_group(pod), pod.name, pod)
-    return AbsenceCause(absence, f"{node.name} is NotReady", "Kubernetes")
-
-
-def _is_replacement(absence: Absence, evicted: PodRun) -> bool:
-    if absence.pod is not None:
-        return absence.pod.key == evicted.successor
-    group = absence.owner_group
-    if evicted.successor is not None or group.namespace != evicted.key.namespace:
+def _is_replacement(entry: _Explained, evicted: PodRun) -> bool:
+    if entry.pod is not None:
+        return entry.pod.key == evicted.successor
+    if evicted.successor is not None or entry.namespace != evicted.key.namespace:
         return False
-    if group.is_statefulset:
-        return absence.name == evicted.key.name
-    return evicted.key.name.startswith(f"{group.name}-")
+
+    owner_kind, _, name = entry.problem.subject.rpartition("/")
+    return evicted.key.name.startswith(f"{name}-") if owner_kind else evicted.key.name == name

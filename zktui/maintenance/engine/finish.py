@@ -12,8 +12,9 @@ from zktui.maintenance.engine import protection
 from zktui.maintenance.engine.node_health import record_health
 from zktui.maintenance.engine.outcome import build_outcome, describe_cordons
 from zktui.maintenance.model.node_work import WorkOutcome
+from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.outcome import EnsembleCondition, RunOutcome
-from zktui.maintenance.model.run import STATE_ANNOTATION, JournalKind, NodeStep, Run, RunStatus
+from zktui.maintenance.model.run import JournalKind, NodeStep, Run, RunStatus
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import UpdateLease
 from zktui.maintenance.state.lease_record import build_lease_annotations

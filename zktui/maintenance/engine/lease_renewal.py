@@ -15,7 +15,8 @@ from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.outcome import TAKEN_OVER_CODE
-from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION, JournalKind
+from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.state.effects import CreateLease, UpdateLease
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease import (

@@ -9,7 +9,8 @@ from zktui.core.advice import command_hints
 from zktui.core.interfaces import Clock, KubeClient, Rejection, Reply, Success
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.errors import LeaseHeldError, RunStartError
-from zktui.maintenance.model.run import LEASE_NAME, JournalEvent, JournalKind
+from zktui.maintenance.model.object_names import LEASE_NAME
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.state.journal import Journal
 from zktui.maintenance.state.lease import describe_holder
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations, get_cordon_run_id, may_have_run_cordon

@@ -9,7 +9,9 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import Protocol
 
-from zktui.core.diagnosis.absences import CauseFinder, CauseMonitor, find_absences
+from zktui.core.diagnosis.diagnose import explain_members
+from zktui.core.diagnosis.lookups import LookupMonitor, LookupReader
+from zktui.core.diagnosis.suspects import find_suspects
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
@@ -42,15 +44,16 @@ class MemberMonitor:
         members: MemberClient,
         clock: Clock,
         ensemble: Ensemble,
-        finder: CauseFinder | None = None,
+        reader: LookupReader | None = None,
     ) -> None:
         self._cluster = cluster
         self._members = members
         self._clock = clock
-        self._finder = finder
-        self._cause_monitor: CauseMonitor | None = None
+        self._reader = reader
+        self._lookup_monitor: LookupMonitor | None = None
         self._on_cause: Callable[[str], object] = lambda _: None
-        self._causes: tuple[str, ...] = ()
+        self._causes: list[str] = []
+        self._reported: set[tuple[str, str | None]] = set()
         self._stable_periods: dict[str, StablePeriod] = {}
         self._leaders: frozenset[str] = frozenset()
         self._unproven: frozenset[str] = frozenset()
@@ -114,29 +117,30 @@ class MemberMonitor:
     @asynccontextmanager
     async def reporting_causes(self, on_cause: Callable[[str], object]) -> AsyncGenerator[None]:
         """Look up in the background why members are down, and pass each new cause to `on_cause` at the next poll."""
-        monitor = CauseMonitor(self._finder, self._clock) if self._finder is not None else None
-        self._cause_monitor = monitor
+        monitor = LookupMonitor(self._reader, self._clock) if self._reader is not None else None
+        self._lookup_monitor = monitor
         self._on_cause = on_cause
         try:
             yield
         finally:
-            self._cause_monitor = None
+            self._lookup_monitor = None
             if monitor is not None:
                 await monitor.close()
 
     def _update_causes(self) -> None:
-        snapshot = self.snapshot
-        ensemble = self.ensemble
-        if self._cause_monitor is None or snapshot.pods[ensemble.key].value is None:
+        if self._lookup_monitor is None or self.snapshot.pods[self.ensemble.key].value is None:
             return
 
-        absences = find_absences(ensemble, snapshot.list_members(ensemble), snapshot.get_config(ensemble))
-        diagnoses = self._cause_monitor.update(absences)
-        causes = tuple(f"{entry.absence.name} is down: {entry.cause}" for entry in diagnoses)
-        for cause in causes:
-            if cause not in self._causes:
+        facts = self.snapshot.build_facts(self.ensemble)
+        lookups = self._lookup_monitor.update(find_suspects(facts))
+        self._causes = []
+        for problem in explain_members(replace(facts, lookups=lookups)):
+            cause = f"{problem.summary}: {problem.explanation}"
+            self._causes.append(cause)
+            # A member in a crash loop changes its state every few seconds, but not its explanation.
+            if (problem.subject, problem.explanation) not in self._reported:
+                self._reported.add((problem.subject, problem.explanation))
                 self._on_cause(cause)
-        self._causes = causes
 
     def add_causes(self, message: str) -> str:
         """Return the message, followed by the causes that were known at the latest poll."""
@@ -251,7 +255,7 @@ class MonitorClients(Protocol):
 
 def create_monitor(clients: MonitorClients, ensemble: Ensemble) -> MemberMonitor:
     """Create a monitor that also looks up why a member is absent, provided that logs can be read."""
-    finder = None
+    reader = None
     if clients.logs is not None:
-        finder = CauseFinder(clients.logs, clients.clock, clients.objects, clients.cluster)
-    return MemberMonitor(clients.cluster, clients.members, clients.clock, ensemble, finder)
+        reader = LookupReader(clients.logs, clients.clock, clients.objects, clients.cluster)
+    return MemberMonitor(clients.cluster, clients.members, clients.clock, ensemble, reader)

@@ -31,9 +31,10 @@ from zktui.maintenance.gates.exec_checks import missing_quorum_reason
 from zktui.maintenance.gates.phrases import describe_not_ready_node
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.eviction_result import is_outcome_unknown
+from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.options import NO_HOLD
 from zktui.maintenance.model.plan import Gate, GateName
-from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeRun, NodeStep, PodRun, PodStep, RunStatus
+from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep, PodRun, PodStep, RunStatus
 from zktui.maintenance.state.effects import AnnotateNode, CordonNode
 from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.node_annotations import (

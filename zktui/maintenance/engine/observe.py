@@ -21,9 +21,10 @@ from zktui.maintenance.gates.down_ensembles import is_waived
 from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
 from zktui.maintenance.gates.phrases import describe_budget, describe_stabilization
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
+from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
-from zktui.maintenance.model.run import RUN_ANNOTATION, JournalKind, NodeStep, PodRun, PodStep
+from zktui.maintenance.model.run import JournalKind, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.cluster_snapshot import Pods
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone

@@ -12,8 +12,9 @@ from typing import NamedTuple
 from zktui.core.advice import command_hints
 from zktui.core.interfaces import Reply, Success, failure_reason
 from zktui.core.kube.objects import Node
+from zktui.maintenance.model.object_names import SAVED_AUTOSCALER_ANNOTATION
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.run import SAVED_AUTOSCALER_ANNOTATION, JournalKind, NodeRun, NodeStep
+from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep
 from zktui.maintenance.state.effects import AnnotateNode
 from zktui.maintenance.state.next_steps import format_protection_removal
 from zktui.maintenance.state.node_annotations import build_protection, build_protection_removal

@@ -9,7 +9,7 @@ A change in the store wakes a waiting run. The store is never the basis of a dec
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Callable, Collection, Hashable, Iterator
+from collections.abc import AsyncGenerator, Callable, Collection, Hashable, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from itertools import zip_longest
 from typing import cast
@@ -17,7 +17,9 @@ from typing import cast
 from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView
-from zktui.core.diagnosis.absences import Absence, AbsenceCause, CauseFinder, CauseMonitor, find_absences
+from zktui.core.diagnosis.facts import Lookup
+from zktui.core.diagnosis.lookups import LookupMonitor, LookupReader
+from zktui.core.diagnosis.suspects import find_suspects
 from zktui.core.interfaces import (
     ClientProbe,
     Clock,
@@ -30,7 +32,7 @@ from zktui.core.interfaces import (
     Reply,
 )
 from zktui.core.kube.objects import Lease, Node
-from zktui.core.zookeeper.types import EnsembleKey, Member
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member
 from zktui.maintenance.engine.exec_driver import ExecDriver
 from zktui.maintenance.engine.outcome import build_outcome
 from zktui.maintenance.engine.recorder import RunRecorder
@@ -139,14 +141,14 @@ class Engine:
         probe: ClientProbe | None = None,
         event_recorder: EventRecorder | None = None,
         store_watch: StoreWatch | None = None,
-        causes: CauseFinder | None = None,
+        lookups: LookupReader | None = None,
         launcher: ExecLauncher | None = None,
         sessions: RunSessions | None = None,
     ) -> None:
         """Create the engine without starting the run.
 
         `probe` measures client impact during the run, and the engine starts and stops it. `event_recorder` writes
-        Events on the changed objects. `store_watch` signals when to read again. `causes` looks up why a member does not
+        Events on the changed objects. `store_watch` signals when to read again. `lookups` reads why a member does not
         rejoin. `launcher` starts the --exec command. `sessions` counts the expired sessions.
         """
         self._state = state
@@ -167,7 +169,7 @@ class Engine:
         """The read or change in flight."""
         self._timer: asyncio.Task[None] | None = None
         self._store_watch = store_watch
-        self._cause_monitor = CauseMonitor(causes, clock) if causes is not None else None
+        self._lookup_monitor = LookupMonitor(lookups, clock) if lookups is not None else None
         self._watch_task: asyncio.Task[None] | None = None
         self._store_changed = False
         """Whether the watch cache has changed since the current read began."""
@@ -259,8 +261,8 @@ class Engine:
 
     async def _finish(self, last_event: JournalEvent | None) -> None:
         await self._exec.detach()
-        if self._cause_monitor is not None:
-            await self._cause_monitor.close()
+        if self._lookup_monitor is not None:
+            await self._lookup_monitor.close()
         await self._sessions.close()
         await self._recorder.finish()
 
@@ -409,27 +411,22 @@ class Engine:
             guarded = [ensemble for ensemble in ensembles if not is_waived(self._state, ensemble)]
             self._recorder.on_snapshot(snapshot, guarded)
             self._sessions.update(snapshot, self._state)
-            causes = self._update_causes(snapshot)
+            lookups = self._update_lookups(snapshot, guarded)
         except Exception as error:  # noqa: BLE001 - none of this raises, and a bug must not leave the run hanging
             self._on_internal_error(error)
             self._notify()
             return
-        self._feed(SnapshotInput(snapshot, causes))
+        self._feed(SnapshotInput(snapshot, lookups))
 
     def _is_member_announced(self) -> bool:
         return any(self._state.intent == Intent(IntentVerb.EVICT, member.pod.uid) for member in self._members)
 
-    def _update_causes(self, snapshot: ClusterSnapshot) -> tuple[AbsenceCause, ...]:
-        """Return the causes known so far. Lookups run in the background, so no snapshot waits for them."""
-        if self._cause_monitor is None:
+    def _update_lookups(self, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> tuple[Lookup, ...]:
+        """Return the lookups that have finished. They run in the background, so no snapshot waits for them."""
+        if self._lookup_monitor is None:
             return ()
-        return self._cause_monitor.update(self._iter_absences(snapshot))
-
-    def _iter_absences(self, snapshot: ClusterSnapshot) -> Iterator[Absence]:
-        for ensemble in self._state.ensembles:
-            pods = snapshot.pods.get(ensemble.key)
-            if pods is not None and pods.value is not None and not is_waived(self._state, ensemble):
-                yield from find_absences(ensemble, snapshot.list_members(ensemble), snapshot.get_config(ensemble))
+        suspects = [suspect for ensemble in ensembles for suspect in find_suspects(snapshot.build_facts(ensemble))]
+        return self._lookup_monitor.update(suspects)
 
     async def _apply_change(self, change: Change) -> None:
         if isinstance(change, EvictPod) and self._is_member_announced():

@@ -7,7 +7,8 @@ from collections.abc import Hashable, Iterator
 from zktui.maintenance.engine import give_back
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.lease_renewal import FORBIDDEN_TIMEOUT
-from zktui.maintenance.model.run import LEASE_NAME, NodeStep, RunStatus
+from zktui.maintenance.model.object_names import LEASE_NAME
+from zktui.maintenance.model.run import NodeStep, RunStatus
 from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.lease import describe_holder
 from zktui.maintenance.state.run_state import StepContext

@@ -44,18 +44,9 @@ from zktui.maintenance.engine.poll_interval import compute_poll_delay
 from zktui.maintenance.engine.stalls import fail_if_stalled
 from zktui.maintenance.gates.down_ensembles import list_silent_ensembles
 from zktui.maintenance.gates.exec_checks import is_outage_accepted
+from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.plan import Plan
-from zktui.maintenance.model.run import (
-    RUN_ANNOTATION,
-    CommandKind,
-    JournalKind,
-    NodeRun,
-    NodeStep,
-    PodRun,
-    PodStep,
-    Run,
-    RunStatus,
-)
+from zktui.maintenance.model.run import CommandKind, JournalKind, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.cluster_snapshot import Observation
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
@@ -151,7 +142,7 @@ def _record_snapshot(ctx: StepContext, event: SnapshotInput) -> None:
     track_health(ctx)
     track_heartbeat(ctx)
     observe(ctx)
-    report_causes(ctx, event.causes)
+    report_causes(ctx, event.lookups)
 
 
 def _start(ctx: StepContext) -> None:

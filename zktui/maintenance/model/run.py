@@ -25,19 +25,6 @@ from zktui.maintenance.model.plan import Action, Gate, GateName, GateStatus, Pla
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.util.text import format_duration
 
-LEASE_NAME = "zktui-maintenance"
-"""The name of the Lease that makes runs mutually exclusive. There is one in the namespace of each affected ensemble."""
-
-RUN_ANNOTATION = "zktui/run"
-"""Holds the run's id, on the Lease and on the nodes that the run has cordoned."""
-STATE_ANNOTATION = "zktui/state"
-"""Holds the state that cannot be read from the cluster, as JSON, on the primary Lease (see `state.lease_record`)."""
-PRIMARY_NAMESPACE_ANNOTATION = "zktui/home"
-"""Names the namespace whose Lease holds the state, on the run's other Leases."""
-
-SAVED_AUTOSCALER_ANNOTATION = "zktui/kept"
-"""Holds the previous values of the autoscalers' annotations, as JSON, on a node that is protected from removal."""
-
 JsonValue = str | int | float | bool | None | list["JsonValue"] | dict[str, "JsonValue"]
 
 

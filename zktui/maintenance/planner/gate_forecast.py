@@ -15,6 +15,7 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, S
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.maintenance.gates.restart_checks import RESTART_CODES
+from zktui.maintenance.model.object_names import LEASE_NAME
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import (
     GATE_CLOSED_CODE,
@@ -27,7 +28,6 @@ from zktui.maintenance.model.plan import (
     Placement,
     PlannedMember,
 )
-from zktui.maintenance.model.run import LEASE_NAME
 from zktui.maintenance.model.single_pod_budgets import MEMBER_NEEDS_NODE_CODE
 from zktui.maintenance.planner.members_first import list_pods_after_members
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation

@@ -22,19 +22,15 @@ from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.exec_steps import describe_result
 from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult
-from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.read_errors import ReadFailure, to_read_failure
-from zktui.maintenance.model.run import (
+from zktui.maintenance.model.object_names import (
     LEASE_NAME,
     PRIMARY_NAMESPACE_ANNOTATION,
     RUN_ANNOTATION,
     STATE_ANNOTATION,
-    JournalEvent,
-    JournalKind,
-    NodeRun,
-    RunStatus,
-    UnfinishedRun,
 )
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.read_errors import ReadFailure, to_read_failure
+from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeRun, RunStatus, UnfinishedRun
 from zktui.maintenance.resume.from_journals import JournaledRun, list_journaled_runs, list_last_records, mark_ended
 from zktui.maintenance.resume.restore import (
     describe_next_step,

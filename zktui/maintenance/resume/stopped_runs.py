@@ -6,8 +6,9 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Lease, Node
+from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.plan import Finding, FindingLevel, Plan
-from zktui.maintenance.model.run import STATE_ANNOTATION, NodeRun, NodeStep, RunStatus
+from zktui.maintenance.model.run import NodeRun, NodeStep, RunStatus
 from zktui.maintenance.resume.restore import list_remaining_nodes, may_be_cordoned_by_run
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
 from zktui.maintenance.state.run_history import find_finished_since, list_maintained_nodes

@@ -19,9 +19,10 @@ from zktui.maintenance.model.errors import (
     RunStartError,
     RunStillHeldError,
 )
+from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Options, Until
 from zktui.maintenance.model.plan import Finding, FindingLevel, Plan
-from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, NodeRun, NodeStep, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import NodeRun, NodeStep, RunStatus, UnfinishedRun
 from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.own_machine import OwnMachine, check_own_machine

@@ -8,6 +8,7 @@ from typing import Generic, TypeVar
 
 from msgspec import Struct
 
+from zktui.core.diagnosis.facts import Facts
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import (
@@ -38,6 +39,7 @@ from zktui.core.zookeeper.types import (
     MemberStorage,
     ServerMode,
 )
+from zktui.util.structs import replace
 
 K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
@@ -222,6 +224,15 @@ class ClusterSnapshot(Struct, frozen=True):
 
     def evaluate_quorum(self, ensemble: Ensemble, now: float) -> QuorumStatus:
         return evaluate_quorum(self.list_members(ensemble), self.get_config(ensemble), now)
+
+    def build_facts(self, ensemble: Ensemble) -> Facts:
+        """Return what the snapshot contributes to the diagnosis of the ensemble."""
+        members = self.list_members(ensemble)
+        facts = Facts.from_members(ensemble, members, self.get_config(ensemble), now=self.at, timestamp=self.timestamp)
+        pods = self.pods.get(ensemble.key)
+        is_listed = pods is not None and pods.value is not None
+        nodes = [node.value for node in self.target_nodes.values() if node.value is not None]
+        return replace(facts, nodes=nodes, are_pods_known=is_listed, are_pods_current=is_listed)
 
     def find_blocking_leader(self, ensemble: Ensemble, now: float) -> Member | None:
         """Return the leader if it must be evicted first instead of last, because its voter view blocks the others."""

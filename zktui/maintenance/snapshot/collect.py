@@ -17,7 +17,7 @@ from zktui.core.interfaces import Clock, KubeClient, MemberClient
 from zktui.core.kube.objects import DisruptionBudget, Lease, Pod, StatefulSet
 from zktui.core.zookeeper.leader_inference import has_hidden_leader, infer_leader
 from zktui.core.zookeeper.types import Ensemble, MemberReport, Reports, ServerMode
-from zktui.maintenance.model.run import LEASE_NAME
+from zktui.maintenance.model.object_names import LEASE_NAME
 from zktui.maintenance.snapshot.capacity import (
     NODE_BATCH_SIZE,
     CapacitySearch,

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from zktui.core.diagnosis.absences import AbsenceCause
+from zktui.core.diagnosis.facts import Lookup
 from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.kube.objects import DisruptionBudget, Lease, Node, PodKey, Taint, VolumeClaim
 from zktui.maintenance.model.node_work import NodeCommandResult
@@ -132,7 +132,7 @@ class StartInput(Struct, frozen=True):
 
 class SnapshotInput(Struct, frozen=True):
     snapshot: ClusterSnapshot
-    causes: tuple[AbsenceCause, ...] = ()
+    lookups: tuple[Lookup, ...] = ()
     """The reasons why members are down. Only giving a node back depends on them."""
 
 

@@ -16,7 +16,12 @@ from typing import NamedTuple
 
 from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.model.run import LEASE_NAME, PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.maintenance.model.object_names import (
+    LEASE_NAME,
+    PRIMARY_NAMESPACE_ANNOTATION,
+    RUN_ANNOTATION,
+    STATE_ANNOTATION,
+)
 from zktui.maintenance.state.lease_record import LeaseRecordError, decode_record
 
 LEASE_SECONDS = 40

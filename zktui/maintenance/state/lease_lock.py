@@ -13,7 +13,7 @@ from zktui.core.advice import command_hints
 from zktui.core.interfaces import Clock, KubeClient, NoResponse, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.errors import LeaseDeniedError, LeaseHeldError, RunStartError
-from zktui.maintenance.model.run import LEASE_NAME
+from zktui.maintenance.model.object_names import LEASE_NAME
 from zktui.maintenance.state.lease import (
     LEASE_SECONDS,
     MAX_RENEWAL_AGE,

@@ -20,19 +20,11 @@ from zktui.core.zookeeper.peer_paths import PathResult, PathResults, PathStatus,
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, PoolRecord, Workload
 from zktui.maintenance.model.node_work import NodeCommandResult, NodeHealth, NodeWork
+from zktui.maintenance.model.object_names import PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Options
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.plan import DrainAction, GateName, NodePlan, PodDrainVerdict
-from zktui.maintenance.model.run import (
-    PRIMARY_NAMESPACE_ANNOTATION,
-    RUN_ANNOTATION,
-    STATE_ANNOTATION,
-    NodeRun,
-    NodeStep,
-    PodRun,
-    PodStep,
-    RunStatus,
-)
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, RunStatus
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.state.intent import Intent
 from zktui.maintenance.state.lease_format import (

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.advice.crowding import SPREAD_ACTION
 from zktui.core.kube.objects import Node
+from zktui.maintenance.model.object_names import SAVED_AUTOSCALER_ANNOTATION
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import SAVED_AUTOSCALER_ANNOTATION
 from zktui.maintenance.state.node_annotations import AUTOSCALER_ANNOTATIONS, build_protection_removal
 from zktui.util.document import Hint
 

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from typing import cast
 
 from zktui.core.kube.objects import FIELD_MANAGER, Node
-from zktui.maintenance.model.run import RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
+from zktui.maintenance.model.object_names import RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
 
 AUTOSCALER_ANNOTATIONS = {
     "cluster-autoscaler.kubernetes.io/scale-down-disabled": "true",

@@ -14,8 +14,9 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.node_work import WorkOutcome
+from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.model.options import HoldKind
-from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, NodeRun, NodeStep
+from zktui.maintenance.model.run import NodeRun, NodeStep
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
 
 HISTORY_ANNOTATION = "zktui/finished"

@@ -2,17 +2,8 @@
 
 from __future__ import annotations
 
+from zktui.core.kube.held_partition import HELD_ANNOTATION, NO_PARTITION, parse_original_partition
 from zktui.core.kube.unstructured import Unstructured, get_int, get_mapping, get_nested, get_replicas, get_text
-
-HELD_ANNOTATION = "zktui/partition"
-"""The annotation on a held StatefulSet. Its value is the original partition, or `NO_PARTITION`."""
-
-NO_PARTITION = "none"
-"""Marks a StatefulSet that had no `rollingUpdate` at all.
-
-The server fills in a partition only if `rollingUpdate` exists or the strategy has no type. The difference matters
-because `kubectl rollout status` reports a partitioned rollout for any partition, even 0.
-"""
 
 ROLLING_UPDATE_DEFAULTS: Unstructured = {"maxUnavailable": 1}
 """The fields that Kubernetes 1.37 adds to a `rollingUpdate` besides the partition, and assumes without one."""
@@ -34,12 +25,8 @@ def is_paused(document: Unstructured) -> bool:
 
 def get_original_partition(document: Unstructured) -> int:
     """Return the partition that the StatefulSet had before zktui held the update."""
-    saved = get_text(document, "metadata", "annotations", HELD_ANNOTATION)
-    if saved == NO_PARTITION:
-        return 0
-    if saved.isdecimal():
-        return int(saved)
-    return get_partition(document)
+    original = parse_original_partition(get_text(document, "metadata", "annotations", HELD_ANNOTATION))
+    return get_partition(document) if original is None else original
 
 
 def build_partition_patch(partition: int) -> Unstructured:

@@ -8,13 +8,14 @@ from msgspec import Struct
 
 from zktui.core.advice import command_hints
 from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.managers import find_manager
 from zktui.core.kube.unstructured import Unstructured, get_mapping, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.plan import Finding
 from zktui.operations.rollout.diff import diff_documents
 from zktui.operations.rollout.member_order import describe_order, list_outdated
-from zktui.operations.rollout.partition import HELD_ANNOTATION, build_hold_patch, get_partition, is_held
+from zktui.operations.rollout.partition import build_hold_patch, get_partition, is_held
 from zktui.operations.rollout.preconditions import format_resume_command, format_rollout_command, obstacle_from_reply
 from zktui.operations.rollout.resources import (
     ResourceRequirements,

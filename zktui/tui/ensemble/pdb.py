@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
+from zktui.core.diagnosis.facts import Facts
+from zktui.core.diagnosis.rules.topology import find_budget_problems
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import DisruptionBudget
-from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.tui.support.text import Span, capitalize_first
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import StatusPart
-from zktui.util.text import join_names
+from zktui.util.text import capitalize_first, join_names
 
 
 def budgets_unknown_reason(view: ClusterView) -> str:
@@ -25,12 +26,10 @@ def budgets_unknown_reason(view: ClusterView) -> str:
 
 def find_budget_problem(view: ClusterView, ensemble: EnsembleView) -> Span | None:
     """Return what the banner's counts do not show. A failed read is not shown as "no PDB"."""
-    if not ensemble.budgets:
-        if reason := budgets_unknown_reason(view):
-            return Span(f"? PDB unknown: {reason}", Tone.WAITING)
-        return Span("⚠ No PDB covers these members. A drain can break quorum.", Tone.BLOCKED)
-    if any(len(find_pod_budgets(member.pod, ensemble.budgets)) > 1 for member in ensemble.members):
-        return Span("✗ Multiple PDBs cover a member. Its eviction always fails.", Tone.BLOCKED)
+    if not ensemble.budgets and (reason := budgets_unknown_reason(view)):
+        return Span(f"? PDB unknown: {reason}", Tone.WAITING)
+    if problem := next(find_budget_problems(Facts.from_view(view, ensemble)), None):
+        return Span(f"⚠ {problem.message}.", Tone.BLOCKED)
     if outdated := [budget.name for budget in ensemble.budgets if not budget.is_current]:
         return Span(f"… PDB {join_names(outdated)}: status is stale", Tone.WAITING)
     return None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -9,8 +10,11 @@ from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 
 from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.diagnosis.diagnose import Diagnosis
+from zktui.core.diagnosis.problem import Problem, Severity, drop_repetitions
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey
+from zktui.tui.ensemble.alert_lines import SEVERITY_MARKS
 from zktui.tui.ensemble.health_bar import rank_health
 from zktui.tui.ensemble.pdb import budgets_unknown_reason, build_tolerance_span
 from zktui.tui.support.repaint import Painter
@@ -23,29 +27,44 @@ from zktui.tui.widgets.pane import GridPane
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
 
 
-def _build_members_cell(ensemble: EnsembleView, _view: ClusterView) -> TableCell:
+def _build_members_cell(ensemble: EnsembleView, _view: ClusterView, _problems: Sequence[Problem]) -> TableCell:
     return build_cell(str(len(ensemble.members)), sort_value=len(ensemble.members))
 
 
-def _build_budget_cell(ensemble: EnsembleView, view: ClusterView) -> TableCell:
+def _build_budget_cell(ensemble: EnsembleView, view: ClusterView, _problems: Sequence[Problem]) -> TableCell:
     if ensemble.budgets:
         return build_cell(", ".join(f"allows {budget.disruptions_allowed}" for budget in ensemble.budgets))
     return build_cell("? unknown") if budgets_unknown_reason(view) else build_cell("⚠ none", Tone.BLOCKED)
 
 
-ENSEMBLES_TABLE = TableLayout[EnsembleView, ClusterView](
-    (Column("NAMESPACE", min_width=9, max_width=24), lambda ensemble, _: build_cell(ensemble.ensemble.namespace)),
+def _build_state_cell(ensemble: EnsembleView, _view: ClusterView, problems: Sequence[Problem]) -> TableCell:
+    """Show the worst problem, or else how many failures the ensemble tolerates."""
+    if not problems:
+        return TableCell((build_tolerance_span(ensemble),))
+    worst, *others = problems
+    sign, tone = SEVERITY_MARKS[worst.severity]
+    count = f" (+{len(others)})" if others else ""
+    return build_cell(f"{sign} {worst.message}{count}", tone)
+
+
+ENSEMBLES_TABLE = TableLayout[EnsembleView, ClusterView, Sequence[Problem]](
+    (
+        Column("NAMESPACE", min_width=9, max_width=24),
+        lambda ensemble, _view, _problems: build_cell(ensemble.ensemble.namespace),
+    ),
     (
         Column("ENSEMBLE", min_width=8, max_width=30),
-        lambda ensemble, _: build_cell(ensemble.ensemble.name, Tone.STRONG),
+        lambda ensemble, _view, _problems: build_cell(ensemble.ensemble.name, Tone.STRONG),
     ),
     (Column("MEMBERS", min_width=7, align="right", drop_priority=3), _build_members_cell),
     (Column("PDB", min_width=8, max_width=26, drop_priority=2), _build_budget_cell),
-    (
-        Column("QUORUM", min_width=20, max_width=31, protected=True),
-        lambda ensemble, _: TableCell((build_tolerance_span(ensemble),)),
-    ),
+    (Column("STATE", min_width=31, max_width=70, protected=True), _build_state_cell),
 )
+
+
+def _rank(ensemble: EnsembleView, problems: Sequence[Problem]) -> tuple[int, int]:
+    severity = problems[0].severity if problems else Severity.INFO
+    return severity.rank, rank_health(ensemble.quorum)
 
 
 def _choose_initial_ensemble(view: ClusterView, current: EnsembleKey | None) -> EnsembleKey | None:
@@ -72,8 +91,9 @@ class EnsemblesScreen(CancelOnRemoveMixin, ModalScreen[EnsembleKey | None]):
     EnsemblesScreen > #dialog { width: 96%; max-width: 120; height: 60%; border: heavy $primary; }
     """
 
-    def __init__(self, painter: Painter, current: EnsembleKey | None) -> None:
+    def __init__(self, painter: Painter, current: EnsembleKey | None, get_diagnosis: Callable[[], Diagnosis]) -> None:
         super().__init__()
+        self._get_diagnosis = get_diagnosis
         self._painter = painter
         self._current = current
         self._keys: dict[str, EnsembleKey] = {}
@@ -93,8 +113,12 @@ class EnsemblesScreen(CancelOnRemoveMixin, ModalScreen[EnsembleKey | None]):
 
     def _paint(self, view: ClusterView) -> None:
         self._keys = {ensemble.key.uid: ensemble.key for ensemble in view.ensembles}
-        worst_first = sorted(view.ensembles, key=lambda ensemble: rank_health(ensemble.quorum))
-        self._grid.set_rows([ENSEMBLES_TABLE.build_row(ensemble.key.uid, ensemble, view) for ensemble in worst_first])
+        diagnosis = self._get_diagnosis()
+        entries = [(ensemble, drop_repetitions(diagnosis.get(ensemble.key, ()))) for ensemble in view.ensembles]
+        entries.sort(key=lambda entry: _rank(*entry))
+        self._grid.set_rows(
+            [ENSEMBLES_TABLE.build_row(ensemble.key.uid, ensemble, view, problems) for ensemble, problems in entries]
+        )
 
     def action_choose(self) -> None:
         self._grid.action_choose()

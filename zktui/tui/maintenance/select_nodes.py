@@ -26,12 +26,12 @@ from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.format import WAIT_MARK
 from zktui.tui.support.repaint import PAINT_INTERVAL
-from zktui.tui.support.text import Span, capitalize_first, to_content
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.prompt import Prompt
 from zktui.tui.widgets.table import Grid
-from zktui.util.text import sanitize
+from zktui.util.text import capitalize_first, sanitize
 
 NO_NODES_MESSAGE = "No nodes yet. If none appear, check that you may list nodes."
 

@@ -10,6 +10,7 @@ from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from zktui.core.cache.view import ClusterView
+from zktui.core.diagnosis.diagnose import diagnose_all
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.plan import Finding
 from zktui.maintenance.model.unknown_servers import get_confirmation
@@ -18,7 +19,7 @@ from zktui.session import Session
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.operations.operation import Operation, OperationRun, OperationRunner
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.member_problems import FirstSeenTracker
+from zktui.tui.support.first_seen import FirstSeenTracker
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
@@ -120,7 +121,8 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         """Show the current quorum and PDB status in the banner."""
         ensemble = view.get_ensemble(self._key) or next(iter(view.ensembles), None)
         read_only = self._session.settings.read_only
-        self._first_seen.update(view)
+        diagnosis = diagnose_all(view)
+        self._first_seen.update(view, diagnosis)
         self._banner.paint(
             view,
             ensemble,
@@ -129,6 +131,7 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
             first_seen=self._first_seen,
             read_only=read_only,
             tabbed=False,
+            diagnosis=diagnosis,
         )
 
     def _paint(self) -> None:

@@ -17,10 +17,13 @@ from textual.widgets import Static
 
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
 from zktui.core.interfaces import FaultInjector
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.load.monitor import LoadMonitor
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
+from zktui.monitoring.member_lookups import MemberLookups
+from zktui.monitoring.other_runs import RunScanner
 from zktui.operations.checks.model import Chapter
 from zktui.session import Session
 from zktui.tui.checks.pane import ChecksPane
@@ -31,11 +34,9 @@ from zktui.tui.ensemble.alerts import (
     describe_znodes_stale_since,
 )
 from zktui.tui.ensemble.banner import Banner
-from zktui.tui.ensemble.down_causes import DownCauses
 from zktui.tui.ensemble.empty_state import EmptyState, find_empty_state
 from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.ensemble.nodes import NodesPane
-from zktui.tui.ensemble.other_runs import RunScanner
 from zktui.tui.logs.backfill_export import RunRequested
 from zktui.tui.logs.pane import LogPane
 from zktui.tui.operations.operation import OperationRunner
@@ -43,7 +44,7 @@ from zktui.tui.operations.palette import iter_operation_commands
 from zktui.tui.screens.pane_tabs import PaneTabs
 from zktui.tui.support import timezone
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.member_problems import FirstSeenTracker
+from zktui.tui.support.first_seen import FirstSeenTracker
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.textual_internals import render_only_changed_lines
@@ -70,6 +71,7 @@ MAIN_VIEWS = {
     **{name.capitalize(): f"focus_pane('{name}')" for name in ("ensemble", "nodes", "logs")},
     "Dashboard": "dashboard",
     "Incident": "incident",
+    "Problems": "problems",
     "PDB details": "budget",
     "Context, namespace": "app.contexts",
     "Namespace": "app.contexts(True)",
@@ -105,6 +107,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("5", "runs", "Runs", group=PANE_KEYS),
         Binding("r", "runs", "Runs", show=False),
         Binding("n", "focus_pane('nodes')", "Nodes", group=PANE_KEYS),
+        Binding("V", "problems", "Problems", show=False),
         Binding("B", "budget", "PDB details", show=False),
         Binding("K", "look_elsewhere", "Context, namespace"),
         Binding("K", "app.contexts", "Context, namespace", show=False),
@@ -165,7 +168,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         """Whether the first scan has finished. Only its result opens the screen of unfinished runs."""
         self._first_seen = FirstSeenTracker()
         self._load_monitor = LoadMonitor(session.members, session.clock)
-        self._down_causes = DownCauses(session)
+        self._lookups = MemberLookups(session)
+        self._diagnosis: Diagnosis = {}
 
         self._banner = Banner(id="banner")
         apply_context_color(self._banner, session.config.resolve_context(session.context.name).banner)
@@ -219,7 +223,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self.notify(reason, severity="error", timeout=20, markup=False)
 
     async def on_unmount(self) -> None:
-        await self._down_causes.close()
+        await self._lookups.close()
         await self._load_monitor.close()
 
     def _finish_startup(self) -> None:
@@ -304,16 +308,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def _paint_banner(self, view: ClusterView, ensemble: EnsembleView | None) -> None:
         session = self._session
         engine = session.engine
-        left_down: set[str] = set()
-        for run in self._run_scanner.unfinished:
-            left_down.update(run.members_down)
-        activity = RunActivity(
-            run=engine.run if engine is not None else None,
-            in_unfinished_run=left_down,
-            other_runs=self._run_scanner.active,
-        )
+        activity = RunActivity(engine.run if engine is not None else None, self._run_scanner.activity)
+        self._diagnosis = diagnose_all(view, self._lookups.update(view, self._selected_key), activity.combine())
 
-        self._first_seen.update(view)
+        self._first_seen.update(view, self._diagnosis)
         self._banner.paint(
             view,
             ensemble,
@@ -322,8 +320,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             first_seen=self._first_seen,
             read_only=session.settings.read_only,
             tabbed=self.has_class("-tabbed"),
-            unfinished_count=len(self._run_scanner.unfinished),
-            causes=self._down_causes.update(view, ensemble),
+            diagnosis=self._diagnosis,
         )
 
     def _show_empty_state(self, state: EmptyState | None) -> None:
@@ -377,7 +374,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         await self._run_scanner.scan()
         self.refresh_bindings()
         self._paint(self._painter.view)
-        if not self._first_scan_done and self._run_scanner.unfinished and self.is_current:
+        if not self._first_scan_done and self._run_scanner.activity.unfinished_runs and self.is_current:
             self.action_unfinished()
         self._first_scan_done = True
 
@@ -444,9 +441,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         if action == "look_elsewhere":  # shows K in the footer, which otherwise has no room for it
             return self._empty_state is not None and not self._session.settings.served
         if action == "unfinished":
-            return bool(self._run_scanner.unfinished)
+            return bool(self._run_scanner.activity.unfinished_runs)
         if action == "other_run":
-            return bool(self._run_scanner.active)
+            return bool(self._run_scanner.activity.active_runs)
         if action == "ensembles":
             return len(self._painter.view.ensembles) > 1
 
@@ -461,7 +458,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             return self.focused in (self._ensemble_pane.grid, self._nodes_pane.grid)
         if action == "member_logs":
             return self.focused is self._ensemble_pane.grid
-        if action in ("focus_pane", "zoom", "maintain", "dashboard", "incident"):
+        if action in ("focus_pane", "zoom", "maintain", "dashboard", "incident", "problems"):
             return self._empty_state is None
         return True
 
@@ -563,7 +560,16 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             if key is not None:
                 self.select_ensemble(key)
 
-        get_app(self).push_screen(EnsemblesScreen(self._painter, self._selected_key), on_chosen)
+        get_app(self).push_screen(
+            EnsemblesScreen(self._painter, self._selected_key, lambda: self._diagnosis), on_chosen
+        )
+
+    def action_problems(self) -> None:
+        from zktui.tui.ensemble.problems import ProblemsScreen  # noqa: PLC0415  # lazy import
+
+        get_app(self).push_screen(
+            ProblemsScreen(self._session, self._painter, self._selected_key, lambda: self._diagnosis)
+        )
 
     def on_grid_row_chosen(self, event: Grid.RowChosen) -> None:
         event.stop()

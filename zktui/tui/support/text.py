@@ -89,11 +89,6 @@ def fit_spans(spans: Sequence[Span], width: int, names: ShortNames) -> list[Span
     return fitted
 
 
-def capitalize_first(phrase: str) -> str:
-    """Start a phrase with a capital letter, and leave the names in it unchanged."""
-    return phrase[:1].upper() + phrase[1:]
-
-
 def to_content(*spans: Span | str) -> Content:
     """Convert spans to `Content` for a `Static` or a border title, without interpreting markup."""
     parts: list[tuple[str, str] | str] = []

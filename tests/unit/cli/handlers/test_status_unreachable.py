@@ -14,7 +14,7 @@ from zktui.cli.handlers.status import TLS_ATTEMPTS, run_status
 from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.tui.ensemble.alerts import RunActivity, find_worst_alert
-from zktui.tui.support.member_problems import FirstSeenTracker
+from zktui.tui.support.first_seen import FirstSeenTracker
 
 Capture = pytest.CaptureFixture[str]
 

@@ -18,8 +18,9 @@ from zktui.maintenance.model.node_checks import (
     Workload,
 )
 from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeHealth, NodeWork
+from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Until
-from zktui.maintenance.model.run import STATE_ANNOTATION, NodeStep
+from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.state.lease_record import decode_record
 from zktui.maintenance.state.run_state import Heartbeat, QuorumObservation

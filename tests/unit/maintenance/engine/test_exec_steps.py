@@ -22,8 +22,9 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.maintenance.engine.exec_steps import MAX_REPEATED_DRAINS
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.node_work import WorkChoice
+from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.outcome import UnplannedKind
-from zktui.maintenance.model.run import RUN_ANNOTATION, NodeStep, RunStatus
+from zktui.maintenance.model.run import NodeStep, RunStatus
 
 pytestmark = pytest.mark.slow
 

@@ -23,7 +23,8 @@ from tests.unit.maintenance.cases import (
 )
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.maintenance.engine import finish, lease_renewal
-from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.state.effects import AppendEvent, CreateLease, ReadSnapshot, UpdateLease
 from zktui.maintenance.state.intent import Intent, IntentVerb

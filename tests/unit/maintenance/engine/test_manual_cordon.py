@@ -15,8 +15,9 @@ from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.model.errors import LeaseHeldError, ReadOnlyError, RunStartError
+from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION
 from zktui.maintenance.model.options import NO_HOLD, Hold
-from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, CommandKind, NodeStep, RunCommand
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.report.archive import find_runs
 from zktui.maintenance.state.node_annotations import build_cordon_annotations
 

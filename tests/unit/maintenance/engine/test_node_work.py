@@ -26,9 +26,10 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.node_work import WaitKind, WorkChoice, WorkOutcome
+from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.options import Hold, HoldKind, NodeCheck
 from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.state.journal import to_json
 
 pytestmark = pytest.mark.slow

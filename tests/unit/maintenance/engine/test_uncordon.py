@@ -15,9 +15,10 @@ from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.gates.remediations import build_out_of_service_action
+from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION
-from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 
 UNCORDON_TIMEOUT = 5.7

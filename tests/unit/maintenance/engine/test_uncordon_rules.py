@@ -37,13 +37,9 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.engine import hold, node_heartbeat, node_steps
 from zktui.maintenance.model.node_checks import Agent, Baseline
 from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeHealth, NodeWork, WorkOutcome
+from zktui.maintenance.model.object_names import RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import (
-    RUN_ANNOTATION,
-    SAVED_AUTOSCALER_ANNOTATION,
-    NodeStep,
-    PodStep,
-)
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.state import node_annotations
 from zktui.maintenance.state.run_state import Heartbeat, QuorumObservation, SeenBoot
 from zktui.maintenance.state.waits import Awaited

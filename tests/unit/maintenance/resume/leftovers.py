@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.cases import HOLDER, LEASE, RUN_ID, THREE
 from zktui.core.interfaces import ClusterContext
-from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.state.journal import get_journal_path
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
 from zktui.maintenance.state.lease_record import decode_record

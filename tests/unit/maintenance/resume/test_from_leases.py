@@ -32,16 +32,9 @@ from zktui.maintenance.model.errors import (
     RunStartError,
     RunStillHeldError,
 )
+from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.model.options import NO_HOLD, OptionChanges
-from zktui.maintenance.model.run import (
-    RUN_ANNOTATION,
-    STATE_ANNOTATION,
-    CommandKind,
-    NodeStep,
-    RunCommand,
-    RunStatus,
-    UnfinishedRun,
-)
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus, UnfinishedRun
 from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.state.journal import FileJournal, has_live_writer, list_run_journals, read_journal
 from zktui.maintenance.state.lease_record import decode_record

@@ -23,14 +23,14 @@ from tests.unit.maintenance.resume.leftovers import (
 )
 from zktui.core.interfaces import ClusterContext, NoResponse, Rejection, Success
 from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult
-from zktui.maintenance.model.options import ExecCommand, Options
-from zktui.maintenance.model.run import (
+from zktui.maintenance.model.object_names import (
     PRIMARY_NAMESPACE_ANNOTATION,
     RUN_ANNOTATION,
     SAVED_AUTOSCALER_ANNOTATION,
     STATE_ANNOTATION,
-    PodStep,
 )
+from zktui.maintenance.model.options import ExecCommand, Options
+from zktui.maintenance.model.run import PodStep
 from zktui.maintenance.resume.from_journals import list_journaled_runs
 from zktui.maintenance.resume.from_leases import (
     MAX_LOCAL_RUNS,

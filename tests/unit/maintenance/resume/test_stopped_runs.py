@@ -18,7 +18,8 @@ from tests.unit.maintenance.engine.work_helpers import (
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import STATE_ANNOTATION, CommandKind, RunCommand, RunStatus
+from zktui.maintenance.model.object_names import STATE_ANNOTATION
+from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
 from zktui.maintenance.resume.from_leases import MAX_LOCAL_RUNS
 from zktui.maintenance.resume.stopped_runs import REPEAT_CODE
 from zktui.maintenance.state.lease_lock import LeaseLock

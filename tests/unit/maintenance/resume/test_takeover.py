@@ -31,16 +31,10 @@ from zktui.core.zookeeper.types import DataDirs, EnsembleKey
 from zktui.maintenance.engine import lease_renewal, state_machine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.node_work import NodeWork
+from zktui.maintenance.model.object_names import PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Until
 from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel
-from zktui.maintenance.model.run import (
-    PRIMARY_NAMESPACE_ANNOTATION,
-    RUN_ANNOTATION,
-    JournalKind,
-    NodeStep,
-    PodStep,
-    RunStatus,
-)
+from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep, RunStatus
 from zktui.maintenance.planner.own_machine import OwnMachine
 from zktui.maintenance.resume.from_leases import LeasedRun
 from zktui.maintenance.resume.takeover import RunLoader, require_takeover_allowed

@@ -16,9 +16,10 @@ from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.zookeeper.peer_paths import PathKind
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, parse_ordinal
+from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 from zktui.maintenance.snapshot.paths import PATH_MAX_AGE
 from zktui.maintenance.state.effects import (
     AppendEvent,

@@ -11,7 +11,8 @@ from tests.unit.maintenance.engine.helpers import start_run
 from tests.unit.maintenance.engine.work_helpers import EXEC, REBOOT, REPLACE, advance_time, choose, make_work_harness
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.node_work import ExecStatus, WorkChoice
-from zktui.maintenance.model.run import RUN_ANNOTATION, CommandKind, RunCommand
+from zktui.maintenance.model.object_names import RUN_ANNOTATION
+from zktui.maintenance.model.run import CommandKind, RunCommand
 
 COMMANDS = (CommandKind.UNCORDON, CommandKind.SKIP, CommandKind.PAUSE, CommandKind.ABORT, *[CommandKind.RESUME] * 3)
 

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.snapshots import read_snapshot
-from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, JournalEvent
+from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
 from zktui.maintenance.snapshot.scope import SnapshotScope

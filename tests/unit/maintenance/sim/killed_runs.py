@@ -15,7 +15,8 @@ from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.snapshots import read_snapshot
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.state_machine import create_state
-from zktui.maintenance.model.run import STATE_ANNOTATION, JournalEvent, NodeStep, PodStep
+from zktui.maintenance.model.object_names import STATE_ANNOTATION
+from zktui.maintenance.model.run import JournalEvent, NodeStep, PodStep
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
 from zktui.maintenance.snapshot.scope import SnapshotScope

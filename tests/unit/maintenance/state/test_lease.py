@@ -18,8 +18,8 @@ from zktui.core.interfaces import NoResponse, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.model.errors import LeaseDeniedError, LeaseHeldError, RunStartError
+from zktui.maintenance.model.object_names import LEASE_NAME, PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION
 from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION
-from zktui.maintenance.model.run import LEASE_NAME, PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION
 from zktui.maintenance.state.lease import OperationKind, describe_holder, format_holder
 from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 

@@ -7,7 +7,12 @@ from tests.unit.clocks import FakeClock
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.errors import LeaseDeniedError, LeaseHeldError, RunStartError
-from zktui.maintenance.model.run import LEASE_NAME, PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.maintenance.model.object_names import (
+    LEASE_NAME,
+    PRIMARY_NAMESPACE_ANNOTATION,
+    RUN_ANNOTATION,
+    STATE_ANNOTATION,
+)
 from zktui.maintenance.state.lease import parse_holder, unfinished_run_reason
 from zktui.maintenance.state.lease_lock import LeaseLock, wait_until_free
 

@@ -17,8 +17,8 @@ from zktui.core.interfaces import ExecResult, Rejection, Success
 from zktui.core.kube.objects import Lease, OwnerReference, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
+from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.state.journal import FileJournal, JournalError
 from zktui.operations.drills.model import ProcessReview

@@ -17,7 +17,7 @@ from tests.unit.operations.drills.storage_runs import interrupt_drill, review_dr
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
-from zktui.maintenance.model.run import LEASE_NAME
+from zktui.maintenance.model.object_names import LEASE_NAME
 from zktui.operations.drills.storage_recovery import (
     FINISHED_FILE,
     INSTRUCTIONS_FILE,

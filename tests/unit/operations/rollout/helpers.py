@@ -9,9 +9,9 @@ from msgspec.structs import replace
 from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.api_resources import ApiResource
+from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.unstructured import Unstructured, get_text
 from zktui.operations.rollout.manifest import DeploySpec
-from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import RolloutResult
 from zktui.operations.rollout.rolling_update import RollingUpdate

@@ -15,10 +15,10 @@ from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.rollout_common import check_findings, get_exit_code
 from zktui.core.advice.command_hints import ConnectionFlags, use_cluster
 from zktui.core.kube import manager_profiles as profiles
+from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.managers import Manager, describe_helm_upgrade, find_manager
 from zktui.operations.rollout.documents import build_update_preview
 from zktui.operations.rollout.manager_advice import HELM_CODE, MANAGED_CODE, check_manager
-from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.result import AbortCause
 from zktui.operations.rollout.service import PAUSE_WATCH_SECONDS

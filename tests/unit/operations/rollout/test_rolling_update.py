@@ -11,11 +11,12 @@ from msgspec.structs import replace
 from tests.unit.operations.rollout.helpers import TEMPLATE_PATCH, run_rollout
 from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator, _FakeKubeClient
 from zktui.core.interfaces import NoResponse, Rejection
+from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.maintenance.model.plan import GateName
 from zktui.operations.rollout.member_order import plan_order
-from zktui.operations.rollout.partition import HELD_ANNOTATION, build_hold_patch, build_release_patch
+from zktui.operations.rollout.partition import build_hold_patch, build_release_patch
 from zktui.operations.rollout.preconditions import find_obstacles
 from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.rolling_update import RollingUpdate

@@ -6,10 +6,10 @@ from tests.tables import for_each, row
 from tests.unit.maintenance.cases import NOW, ONE, THREE, TWO, make_case, with_weights
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.interfaces import NoResponse, Rejection
+from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.rollout import member_order, partition
-from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import Waivers, find_obstacles, list_resume_obstacles, obstacle_from_reply
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.summary import Obstacle, ObstacleCode

@@ -15,12 +15,12 @@ from tests.unit.operations.rollout.helpers import (
 )
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.interfaces import Rejection
+from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.maintenance.model.errors import ConfirmationMissingError, LeaseDeniedError, ReadOnlyError, RunStartError
 from zktui.operations.rollout.apply import to_json
 from zktui.operations.rollout.deploy import find_size_conflict
 from zktui.operations.rollout.deploy_documents import build_deploy_preview
 from zktui.operations.rollout.manifest import DeploySpec
-from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.result import RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest

@@ -8,7 +8,7 @@ from tests.unit.operations.rollout.helpers import DATA_LOSS_CODE, get_obstacle_c
 from tests.unit.operations.rollout.other_writers import make_managed_simulator
 from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator
 from zktui.core.interfaces import NoResponse, Rejection
-from zktui.operations.rollout.partition import HELD_ANNOTATION
+from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.operations.summary import ObstacleCode

@@ -18,6 +18,7 @@ from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulat
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.rollout_common import get_exit_code
 from zktui.core.interfaces import NoResponse, Rejection
+from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.objects import Container, Node, PodSpec, Taint
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
@@ -29,7 +30,6 @@ from zktui.maintenance.snapshot import restart_facts
 from zktui.operations.rollout.documents import build_rollout_result, build_update_preview
 from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.member_order import describe_quorum
-from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.revisions import Revision, is_rollback

@@ -19,8 +19,8 @@ from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulat
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.rollout_common import ChangeOptions, build_progress_printer, build_result_fields, get_exit_code
 from zktui.core.interfaces import NoResponse, Success
+from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.operations.rollout.documents import build_rollout_result
-from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.result import RolloutStatus
 from zktui.operations.rollout.takeover import UNCHECKED_WARNING, ChangeOutcome
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest

@@ -17,9 +17,9 @@ from tests.unit.operations.rollout.simulator import (
     _FakeMemberClient,
 )
 from zktui.core.interfaces import NoResponse, Rejection
+from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.zookeeper.types import ServerMode, Zxid
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus
-from zktui.operations.rollout.partition import HELD_ANNOTATION
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.rolling_update import RollingUpdate

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from zktui.clients.kube.codec import structs
+from zktui.clients.kube.codec.container_states import decode_exits, decode_start_times, decode_waits
 from zktui.clients.kube.codec.pod import (
     decode_container,
     decode_node_terms,
@@ -17,11 +18,11 @@ from zktui.clients.kube.codec.pod import (
 )
 from zktui.clients.kube.codec.scalars import format_micro_time, parse_int_quantity, parse_millicores
 from zktui.core.discovery.detect import detect_server_container, is_idle_container
+from zktui.core.kube.held_partition import HELD_ANNOTATION, parse_original_partition
 from zktui.core.kube.labels import NO_LABELS, Labels, Requirement
 from zktui.core.kube.objects import (
     MIRROR_ANNOTATION,
     AttachLimits,
-    ContainerExit,
     DisruptionBudget,
     Lease,
     Node,
@@ -83,9 +84,9 @@ def decode_pod(item: structs.Pod) -> Pod:
         ready_since=parse_timestamp(ready.last_transition_time) if ready is not None else None,
         containers_ready=sum(container.ready for container in statuses),
         restarts=sum(container.restart_count for container in statuses),
-        start_times=_decode_start_times(long_running),
-        exits=_decode_exits((container.name, container.last_state) for container in long_running),
-        terminated=_decode_exits((container.name, container.state) for container in long_running),
+        start_times=decode_start_times(long_running),
+        exits=decode_exits(item.spec, ((container.name, container.last_state) for container in long_running)),
+        terminated=decode_exits(item.spec, ((container.name, container.state) for container in long_running)),
         container_id=statuses[0].container_id if statuses else "",
         created_at=parse_timestamp(meta.creation_timestamp),
         # The API server sets deletionTimestamp to the end of the grace period.
@@ -106,6 +107,8 @@ def decode_pod(item: structs.Pod) -> Pod:
         other_ips=tuple(entry.ip for entry in status.pod_ips or () if entry.ip != status.pod_ip),
         init_container=find_unfinished_init_container(item),
         finalizers=tuple(meta.finalizers or ()),
+        waits=decode_waits((*(status.init_container_statuses or ()), *statuses)),
+        restart_counts=tuple((container.name, container.restart_count) for container in long_running),
     )
 
 
@@ -117,35 +120,6 @@ def may_run_server(item: structs.Pod) -> bool:
     if override.zookeeper is None:
         candidates = (container for container in candidates if not is_idle_container(container))
     return detect_server_container(candidates, item.metadata.labels or NO_LABELS, override) is not None
-
-
-def _decode_start_times(statuses: Iterable[structs.ContainerStatus]) -> tuple[tuple[str, float], ...]:
-    start_times: list[tuple[str, float]] = []
-    for status in statuses:
-        if status.state is None or status.state.running is None:
-            continue
-        started_at = parse_timestamp(status.state.running.started_at)
-        if started_at is not None:
-            start_times.append((status.name, started_at))
-    return tuple(start_times)
-
-
-def _decode_exits(states: Iterable[tuple[str, structs.ContainerState | None]]) -> tuple[ContainerExit, ...]:
-    exits: list[ContainerExit] = []
-    for name, state in states:
-        if state is None or state.terminated is None:
-            continue
-        terminated = state.terminated
-        exits.append(
-            ContainerExit(
-                container=name,
-                code=terminated.exit_code,
-                started_at=parse_timestamp(terminated.started_at) or 0.0,
-                finished_at=parse_timestamp(terminated.finished_at) or 0.0,
-                reason=terminated.reason,
-            )
-        )
-    return tuple(exits)
 
 
 def _find_controller(references: Iterable[structs.OwnerReference] | None) -> OwnerReference | None:
@@ -239,6 +213,7 @@ def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
         template=decode_pod_spec(spec.template.spec, template_labels),
         created_at=parse_timestamp(meta.creation_timestamp),
         override=parse_override_annotations(spec.template.metadata.annotations),
+        original_partition=parse_original_partition((meta.annotations or {}).get(HELD_ANNOTATION, "")),
     )
 
 

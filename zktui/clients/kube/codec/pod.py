@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from zktui.clients.kube.codec import structs
+from zktui.clients.kube.codec.container_states import decode_exit
 from zktui.clients.kube.codec.scalars import parse_int_quantity, parse_millicores
 from zktui.core.kube.labels import NO_LABELS, Labels, Requirement, Selector
 from zktui.core.kube.objects import (
@@ -366,10 +367,11 @@ def find_unfinished_init_container(pod: structs.Pod) -> InitContainer | None:
         if is_done:
             continue
 
-        if state.running is not None:
-            return InitContainer(status.name, status.restart_count, parse_timestamp(state.running.started_at))
-        has_exited = state.terminated or (status.last_state and status.last_state.terminated)
-        return InitContainer(status.name, status.restart_count) if has_exited else None
+        last_exit = decode_exit(pod.spec, status.name, state) or decode_exit(pod.spec, status.name, status.last_state)
+        if state.running is None and last_exit is None:
+            return None
+        running_since = parse_timestamp(state.running.started_at) if state.running is not None else None
+        return InitContainer(status.name, status.restart_count, running_since, last_exit)
     return None
 
 

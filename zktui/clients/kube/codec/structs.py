@@ -132,6 +132,7 @@ class TopologySpreadConstraint(WireStruct):
 
 class ResourceRequirements(WireStruct):
     requests: StringMap | None = None
+    limits: StringMap | None = None
 
 
 class ContainerPort(WireStruct):

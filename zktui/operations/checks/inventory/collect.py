@@ -10,7 +10,10 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, 
 
 from msgspec import Struct
 
-from zktui.core.diagnosis.absences import CauseFinder, add_notes, find_absences
+from zktui.core.diagnosis.diagnose import add_note, diagnose
+from zktui.core.diagnosis.facts import Facts
+from zktui.core.diagnosis.lookups import LookupReader
+from zktui.core.diagnosis.suspects import find_suspects
 from zktui.core.interfaces import (
     Clock,
     DynamicClient,
@@ -42,6 +45,7 @@ from zktui.core.zookeeper.server_address import is_ip_address
 from zktui.core.zookeeper.types import (
     Ensemble,
     EnsembleConfig,
+    Member,
     MemberReport,
     Server,
     ServerMode,
@@ -126,9 +130,7 @@ async def collect_inventory(
 
     config = with_standalone_config(ensemble, pods, reports, to_lookup(config_reply.result(), "configuration"))
     members = assemble_members(pods, reports, config.value)
-    down = [absence for absence in find_absences(ensemble, members, config.value) if absence.pod in running]
-    causes = await CauseFinder(clients.logs, clients.clock).explain_all(down)
-    members = add_notes(members, causes)
+    members = await _add_notes(ensemble, members, config.value, clients)
 
     on_progress("inspecting the containers")
     services = {get_text(service, "metadata", "name") for service in resources["services"].value or ()}
@@ -249,6 +251,18 @@ async def _read_controllers(ensemble: Ensemble, objects: DynamicClient) -> dict[
 
     documents = await asyncio.gather(*(read(group) for group in ensemble.parts))
     return {group.owner_names[0]: document for group, document in zip(ensemble.parts, documents, strict=True)}
+
+
+async def _add_notes(
+    ensemble: Ensemble, members: tuple[Member, ...], config: EnsembleConfig | None, clients: InventoryClients
+) -> tuple[Member, ...]:
+    """Return the members, with the reason why each is down in its note."""
+    clock = clients.clock
+    facts = Facts.from_members(ensemble, members, config, now=clock.now(), timestamp=clock.timestamp())
+    down = [suspect for suspect in find_suspects(facts) if suspect.member is not None and suspect.member.is_down]
+    lookups = await LookupReader(clients.logs, clock, clients.objects).read_all(down)
+    problems = diagnose(replace(facts, lookups=lookups))
+    return tuple(add_note(member, problems) for member in members)
 
 
 def _list_peer_hosts(config: EnsembleConfig | None, pod_names: Collection[str]) -> tuple[str, ...]:

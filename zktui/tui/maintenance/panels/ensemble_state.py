@@ -8,6 +8,8 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.diagnosis.facts import Facts
+from zktui.core.diagnosis.member_state import DownState, find_down_state
 from zktui.core.zookeeper.quorum import (
     QuorumHealth,
     QuorumStatus,
@@ -135,6 +137,7 @@ def _build_chips(view: EnsembleView, moves: Sequence[Move], cluster: ClusterView
 
 
 def _iter_member_chips(view: EnsembleView, moves: Sequence[Move], cluster: ClusterView, now: float) -> Iterator[Chip]:
+    facts = replace(Facts.from_view(cluster, view), now=now)
     moving_uids = {move.member.pod.uid for move in moves if move.member is not None}
     voter_ids = {server.myid for server in view.config.voters} if view.config is not None else None
     remote_members = [voter.member for voter in view.remote_voters if voter.member is not None]
@@ -143,7 +146,7 @@ def _iter_member_chips(view: EnsembleView, moves: Sequence[Move], cluster: Clust
         is_observer = member.role is ServerMode.OBSERVER
         is_voter = not is_observer and (voter_ids is None or member.myid in voter_ids)
         is_moving = member.pod.uid in moving_uids or member.replaced
-        state, label = _classify_member(member, cluster, now, is_moving=is_moving)
+        state, label = _classify_member(member, facts, is_moving=is_moving)
         if state is ChipState.UP and not label and not is_voter:
             label = "observer" if is_observer else "non-voter"
         yield Chip(member.pod.name, state, label, is_voter=is_voter, is_moving=is_moving)
@@ -170,7 +173,8 @@ def _iter_missing_pod_chips(view: EnsembleView, moves: Sequence[Move]) -> Iterat
         yield Chip(name, ChipState.DOWN, "deleted", is_voter=False, is_moving=True)
 
 
-def _classify_member(member: Member, cluster: ClusterView, now: float, *, is_moving: bool) -> tuple[ChipState, str]:
+def _classify_member(member: Member, facts: Facts, *, is_moving: bool) -> tuple[ChipState, str]:
+    now = facts.now
     pod = member.pod
     if is_up(member, now):
         state = ChipState.LEADER if member.role in (ServerMode.LEADER, ServerMode.STANDALONE) else ChipState.UP
@@ -191,19 +195,20 @@ def _classify_member(member: Member, cluster: ClusterView, now: float, *, is_mov
         return ChipState.ELECTING, "no leader"
     if member.role is ServerMode.READ_ONLY:
         return ChipState.ELECTING, "read-only"
-    return ChipState.DOWN, _describe_down_member(member, cluster, is_moving=is_moving)
+    return ChipState.DOWN, _label_down_member(member, facts, is_moving=is_moving)
 
 
-def _describe_down_member(member: Member, cluster: ClusterView, *, is_moving: bool) -> str:
+def _label_down_member(member: Member, facts: Facts, *, is_moving: bool) -> str:
+    """Shorten the member's diagnosis to a word or two."""
     pod = member.pod
-    if not pod.node:
-        return "Pending"
-    node = cluster.get_node(pod.node)
-    if node is not None and node.ready is not True:
+    state = find_down_state(member, facts)
+    if state is DownState.NODE_DOWN:
         return "node NotReady"
-    if pod.status not in ("Running", "Pending", "ContainerCreating", "PodInitializing"):
-        return pod.status
-    return "starting" if is_moving or pod.phase == "Pending" else "unreachable"
+    if state in (DownState.CORDONED, DownState.UNSCHEDULED):
+        return "Pending"
+    if state in (DownState.CRASHED, DownState.NOT_RUNNING):
+        return "starting" if pod.status in ("Pending", "ContainerCreating", "PodInitializing") else pod.status
+    return "starting" if is_moving or state is DownState.STARTING else "unreachable"
 
 
 def _describe_quorum(quorum: QuorumStatus, *, is_active: bool) -> str:

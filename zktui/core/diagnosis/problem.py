@@ -1,0 +1,90 @@
+"""A problem of an ensemble, as every front end shows it. Its texts are raw, and each renderer escapes them."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Iterable
+
+from msgspec import Struct
+
+from zktui.core.zookeeper.log_quote import LogQuote
+
+
+class Severity(enum.StrEnum):
+    """The severities, worst first."""
+
+    CRITICAL = "critical"
+    WARNING = "warning"
+    INFO = "info"
+
+    @property
+    def rank(self) -> int:
+        return list(Severity).index(self)
+
+
+class SubjectKind(enum.StrEnum):
+    ENSEMBLE = "ensemble"
+    MEMBER = "member"
+    NODE = "node"
+    RUN = "run"
+    STATEFULSET = "statefulset"
+
+
+class Place(enum.Enum):
+    """Where an interactive front end shows more."""
+
+    RUN = enum.auto()
+    NODES = enum.auto()
+    LOGS = enum.auto()
+
+
+class Cause(Struct, frozen=True):
+    """What Kubernetes says about a pod or a container that fails."""
+
+    reason: str
+    """One stable word, such as OOMKilled, LivenessProbe or FailedMount."""
+    text: str
+    """A phrase that starts with what matters most, and stays the same while a failure repeats."""
+    evidence: tuple[str, ...] = ()
+    next_step: str | None = None
+    command: str | None = None
+
+
+class Problem(Struct, frozen=True, kw_only=True):
+    code: str
+    """The kind of problem. It appears in JSON, and never changes."""
+    severity: Severity
+    kind: SubjectKind
+    subject: str
+    """The name of the ensemble, member or other `kind` of object that has the problem."""
+    summary: str
+    """A sentence without its period. That of a member starts with the member's name."""
+    next_step: str
+    """What to do, in words that follow "Next:"."""
+    command: str | None = None
+    caution: str | None = None
+    """A sentence on what not to do."""
+    cause: Cause | None = None
+    evidence: tuple[str, ...] = ()
+    quote: LogQuote | None = None
+    place: Place | None = None
+    is_repetition: bool = False
+    """Whether a worse problem already says all of this, so that text for people leaves it out."""
+
+    @property
+    def message(self) -> str:
+        return self.summary if self.cause is None else f"{self.summary}: {self.cause.text}"
+
+    @property
+    def explanation(self) -> str | None:
+        """Kubernetes' reason and then the quote as one line, or None if there is neither."""
+        parts: list[str] = []
+        if self.cause is not None:
+            parts.append(self.cause.text)
+        if self.quote is not None:
+            parts.append(self.quote.describe())
+        return "; ".join(parts) or None
+
+
+def drop_repetitions(problems: Iterable[Problem]) -> list[Problem]:
+    return [problem for problem in problems if not problem.is_repetition]

@@ -1,0 +1,237 @@
+"""Members that are down, have no pod, keep restarting, or have a sidecar that fails."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from zktui.core.advice.command_hints import format_kubectl, format_zktui
+from zktui.core.diagnosis.causes import explain_container, find_cause, find_creation_failure
+from zktui.core.diagnosis.exits import keeps_restarting, list_failing_containers, shorten_message
+from zktui.core.diagnosis.facts import Facts
+from zktui.core.diagnosis.member_state import (
+    DownMember,
+    DownState,
+    describe_remedy,
+    find_down_state,
+    format_inspect_command,
+    iter_missing_pods,
+    iter_missing_voters,
+)
+from zktui.core.diagnosis.problem import Cause, Place, Problem, Severity, SubjectKind
+from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.types import Member, ServerMode
+from zktui.util.structs import replace
+
+MEMBER_DOWN = "member-down"
+MEMBER_UNKNOWN = "member-unknown"
+POD_NOT_CREATED = "pod-not-created"
+VOTER_WITHOUT_POD = "voter-without-pod"
+ABSENCE_CODES = (MEMBER_DOWN, MEMBER_UNKNOWN, POD_NOT_CREATED, VOTER_WITHOUT_POD)
+"""The problems of a member that does not serve. It has at most one of them."""
+
+
+def find_down_members(facts: Facts) -> Iterator[Problem]:
+    """Yield the members that do not serve. Those that only lack a leader come after those that may be the cause."""
+    states: list[tuple[DownState, Member]] = []
+    for member in facts.members:
+        state = None if member.role.is_serving else find_down_state(member, facts)
+        if state is not None:
+            states.append((state, member))
+    if not states:
+        return
+
+    is_any_stopped = any(state.is_stopped for state, _ in states) or any(iter_missing_voters(facts))
+    is_leader_blocked = is_any_stopped and facts.view.quorum.health is QuorumHealth.NO_QUORUM
+    for state, member in sorted(states, key=lambda entry: entry[0]):
+        problem = _build_down_problem(member, state, facts)
+        if state is DownState.NO_LEADER and is_leader_blocked and problem.cause is None:
+            problem = replace(
+                problem, severity=Severity.INFO, next_step="bring back the members that are down.", command=None
+            )
+        yield _attribute_to_run(problem, state, facts)
+
+
+def find_missing_members(facts: Facts) -> Iterator[Problem]:
+    if not facts.are_pods_known:
+        return
+
+    refused = list(_iter_refused_pods(facts))
+    yield from refused
+    for voter in iter_missing_voters(facts):
+        if all(problem.subject != voter.name for problem in refused):
+            yield _attribute_to_run(_build_missing_problem(voter, facts), voter.state, facts)
+
+
+def find_restarting_members(facts: Facts) -> Iterator[Problem]:
+    """Yield the members that serve between restarts. While one is down, `find_down_members` gives the same cause."""
+    for member in facts.members:
+        pod = member.pod
+        server = facts.get_server_container(pod)
+        is_up = member.role.is_serving and not pod.is_terminating
+        if not is_up or not keeps_restarting(pod, server, facts.timestamp):
+            continue
+        lookup = facts.get_lookup(pod)
+        problem = _build_container_problem("member-restarting", "keeps restarting", pod, server, facts)
+        yield replace(problem, quote=lookup.quote, place=Place.LOGS)
+
+
+def find_failing_sidecars(facts: Facts) -> Iterator[Problem]:
+    for member in facts.members:
+        pod = member.pod
+        for container in list_failing_containers(pod, facts.timestamp):
+            if container != facts.get_server_container(pod) and facts.find_dead_node(pod) is None:
+                yield _build_container_problem("sidecar-failing", "has a failing sidecar", pod, container, facts)
+
+
+def _build_container_problem(code: str, predicate: str, pod: Pod, container: str, facts: Facts) -> Problem:
+    problem = Problem(
+        code=code,
+        severity=Severity.WARNING,
+        kind=SubjectKind.MEMBER,
+        subject=pod.name,
+        summary=f"{pod.name} {predicate}",
+        next_step=f"check the events of pod {pod.name}.",
+    )
+    return _add_cause(problem, explain_container(pod, container, facts.get_lookup(pod)))
+
+
+def _build_down_problem(member: Member, state: DownState, facts: Facts) -> Problem:
+    pod = member.pod
+    down = DownMember(state, pod.name, member.myid, pod)
+    cause = find_cause(pod, state, facts)
+    quote = None if state.lacks_node or pod.is_terminating else facts.get_lookup(pod).quote
+    is_unexplained = cause is None and quote is None
+    is_silent = state in (DownState.UNRESPONSIVE, DownState.NO_CONTACT)
+    error = member.report.error
+
+    problem = Problem(
+        code=MEMBER_UNKNOWN if is_silent and member.is_unknown else MEMBER_DOWN,
+        severity=Severity.WARNING,
+        kind=SubjectKind.MEMBER,
+        subject=pod.name,
+        summary=f"{pod.name} {_describe_state(member, state, has_cause=cause is not None)}",
+        evidence=(f"Last poll: {shorten_message(error)}",) if is_silent and error else (),
+        quote=quote,
+        next_step=describe_remedy(down, facts),
+        command=format_inspect_command(down, facts),
+        place=state.place,
+        is_repetition=is_unexplained and _is_named_by_quorum_problem(state, facts),
+    )
+    return _add_cause(problem, cause)
+
+
+def _is_named_by_quorum_problem(state: DownState, facts: Facts) -> bool:
+    health = facts.view.quorum.health
+    if health is QuorumHealth.UNKNOWN:
+        return state is DownState.NO_CONTACT or (state is DownState.UNRESPONSIVE and bool(facts.view.quorum.late))
+    return health is QuorumHealth.NO_QUORUM
+
+
+def _describe_state(member: Member, state: DownState, *, has_cause: bool) -> str:
+    pod = member.pod
+    if not pod.node:
+        return "is Pending"
+
+    match state:
+        case DownState.TERMINATING:
+            return "is terminating"
+        case DownState.NODE_DOWN:
+            return "is unreachable"
+        case DownState.CRASHED | DownState.NOT_RUNNING if has_cause:
+            return "is Pending" if pod.phase == "Pending" else "is down"
+        case DownState.CRASHED | DownState.NOT_RUNNING:
+            return f"is down ({pod.status})"
+        case _ if has_cause:
+            return "has not rejoined since a restart" if state is DownState.NO_LEADER else "is restarting"
+        case DownState.STARTING:
+            return "is starting"
+        case DownState.NO_LEADER:
+            return "is read-only" if member.role is ServerMode.READ_ONLY else "is looking for a leader"
+        case DownState.NO_CONTACT:
+            return "cannot be queried"
+        case _:
+            return "is unreachable"
+
+
+def _add_cause(problem: Problem, cause: Cause | None) -> Problem:
+    if cause is None:
+        return problem
+    return replace(
+        problem,
+        cause=cause,
+        evidence=cause.evidence,
+        next_step=cause.next_step or problem.next_step,
+        command=cause.command or problem.command,
+    )
+
+
+def _iter_refused_pods(facts: Facts) -> Iterator[Problem]:
+    events = {(lookup.namespace, lookup.name): lookup.events for lookup in facts.lookups if lookup.pod is None}
+    if not events:
+        return
+
+    for group, name in iter_missing_pods(facts):
+        cause = find_creation_failure(group, name, events.get((group.namespace, name), ()))
+        if cause is not None:
+            yield Problem(
+                code=POD_NOT_CREATED,
+                severity=Severity.WARNING,
+                kind=SubjectKind.MEMBER,
+                subject=name,
+                summary=f"{name} cannot be created" if group.is_statefulset else f"{name} cannot create a pod",
+                cause=cause,
+                next_step="remove the reason for the refusal. Kubernetes then retries.",
+                command=format_kubectl("describe", group.owner_names[0], namespace=group.namespace),
+            )
+
+
+def _build_missing_problem(voter: DownMember, facts: Facts) -> Problem:
+    view = facts.view
+    next_step = describe_remedy(voter, facts)
+    command = format_inspect_command(voter, facts)
+    leftovers = find_leftover_voters(view.ensemble, view.members, view.config)
+    if view.quorum.health is QuorumHealth.QUORUM and any(server.myid == voter.myid for server in leftovers):
+        next_step, _ = describe_removal(view.ensemble, leftovers)
+        command = None
+
+    predicate = "has no pod" if view.config is None else "is a voter without a pod in this ensemble"
+    return Problem(
+        code=MEMBER_DOWN if view.config is None else VOTER_WITHOUT_POD,
+        severity=Severity.WARNING,
+        kind=SubjectKind.MEMBER,
+        subject=voter.name,
+        summary=f"{voter.name} {predicate}",
+        next_step=next_step,
+        command=command,
+        place=Place.NODES,
+        is_repetition=_is_named_by_quorum_problem(voter.state, facts),
+    )
+
+
+def _attribute_to_run(problem: Problem, state: DownState, facts: Facts) -> Problem:
+    """Say that a run has taken the member down, unless its replacement has a fault of its own."""
+    if problem.explanation is not None and not state.lacks_node:
+        return problem
+
+    namespace = facts.ensemble.namespace
+    member = (namespace, problem.subject)
+    run = next((run for run in facts.activity.runs if member in run.members_down), None)
+    if member in facts.activity.taken_down or (run is not None and run.is_active):
+        predicate = "is down for maintenance"
+        next_step = "wait for the run, and stop no other member."
+    elif run is not None:
+        predicate = "was evicted by an unfinished run and has not rejoined"
+        next_step = "resume that run, or finish it manually."
+    else:
+        return problem
+
+    return replace(
+        problem,
+        summary=f"{problem.subject} {predicate}",
+        next_step=next_step,
+        command=format_zktui("where", namespace=namespace),
+        place=Place.RUN,
+        is_repetition=False,
+    )
