@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import enum
+import re
 import socket
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
@@ -22,6 +24,27 @@ from zktui.core.zookeeper.write_check import SyncedZnode, WriteCheckResult
 
 if TYPE_CHECKING:
     from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
+
+REFUSED_MESSAGE = "connection refused"
+
+
+class PortFailure(enum.Enum):
+    """What a failed connection shows about a pod's port."""
+
+    REFUSED = enum.auto()
+    """Nothing listens on it."""
+    RESET = enum.auto()
+    """The server closed the connection with unread input."""
+    OTHER = enum.auto()
+
+    @classmethod
+    def parse(cls, message: str) -> PortFailure:
+        """Classify the error of a container runtime or a program in the pod, which report it only as text."""
+        if re.search("connection refused|failed to connect to localhost", message, re.IGNORECASE):
+            return cls.REFUSED
+        if re.search("connection reset|broken pipe", message, re.IGNORECASE):
+            return cls.RESET
+        return cls.OTHER
 
 
 class DialError(OSError):
@@ -153,6 +176,15 @@ class WriteChecker(Protocol):
 
 class TunnelUnavailableError(DialError):
     """The API server is unreachable, or opened no tunnel for a reason other than the state of the pod."""
+
+
+class PodSideError(DialError):
+    """The tunnel works, and the container runtime has reported an error at the pod's end."""
+
+    def __init__(self, message: str) -> None:
+        self.failure = PortFailure.parse(message)
+        # The runtime's text for a refusal also names its sandbox and addresses.
+        super().__init__(REFUSED_MESSAGE if self.failure is PortFailure.REFUSED else message)
 
 
 class TunnelLostError(DialError):

@@ -147,11 +147,7 @@ def to_no_response(error: BaseException, sent_at: float, server: str) -> NoRespo
 
 
 def describe_failure(chain: Sequence[BaseException], server: str) -> str:
-    """Describe an error chain in one clause. A `ProxyError` wins, and otherwise the innermost recognized cause.
-
-    The clause must not say "connection refused" or "connection reset": the ZooKeeper clients take those phrases for the
-    kubelet's report on a pod's port.
-    """
+    """Describe an error chain in one clause. A `ProxyError` wins, and otherwise the innermost recognized cause."""
     for cause in chain:
         if isinstance(cause, ProxyError):
             return str(cause)

@@ -25,7 +25,7 @@ from zktui.clients.kube.streaming.shared_forward import SharedForward
 from zktui.clients.kube.streaming.upgrade import UpgradeProtocol, Upgrader
 from zktui.clients.kube.streaming.websocket import FrameError
 from zktui.core.interfaces import DialError
-from zktui.core.interfaces.zookeeper import TunnelLostError
+from zktui.core.interfaces.zookeeper import PodSideError, TunnelLostError
 from zktui.core.kube.objects import PodKey
 
 if TYPE_CHECKING:
@@ -61,7 +61,7 @@ class _ForwardState:
 class ForwardedSocket(socket.socket):
     """The caller's end of a port-forward. It implements `AckingSocket`.
 
-    If the port could not be reached, `recv` raises `DialError` instead of returning EOF, and `sendall` raises it
+    If the port could not be reached, `recv` raises `PodSideError` instead of returning EOF, and `sendall` raises it
     instead of a broken pipe. The error is a `TunnelLostError` if the connection broke before the pod's side responded.
     """
 
@@ -99,7 +99,7 @@ class ForwardedSocket(socket.socket):
 
     def _raise_if_failed(self) -> None:
         if self.state.error:
-            raise (TunnelLostError if self.state.lost else DialError)(self.state.error)
+            raise (TunnelLostError if self.state.lost else PodSideError)(self.state.error)
 
 
 class PortForwardDialer:

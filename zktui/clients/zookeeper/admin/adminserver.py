@@ -5,7 +5,6 @@ It also works where `srvr` does not: behind TLS, and on a leader that serves no 
 
 from __future__ import annotations
 
-import errno
 import re
 import socket
 import time
@@ -22,9 +21,10 @@ from zktui.clients.zookeeper.admin.parsers import (
     parse_version,
 )
 from zktui.clients.zookeeper.admin.request_log import log_query
-from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
+from zktui.clients.zookeeper.connection.failures import QueryError, get_port_failure
 from zktui.core.interfaces import Clock, Dialer
+from zktui.core.interfaces.zookeeper import PortFailure
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import get_mapping, get_string, get_strings, parse_object
 from zktui.core.zookeeper.server_address import is_ip_address
@@ -38,7 +38,7 @@ _CHUNK_BYTES = 65536
 _ADDRESS_PATTERN = re.compile(r"([\w.-]+):(\d{1,5})", re.ASCII)
 
 
-class AdminServerError(Exception):
+class AdminServerError(QueryError):
     """The AdminServer gave no usable reply. The message is one line for the user."""
 
 
@@ -88,14 +88,14 @@ def _query_once(
         raise
     except ConnectionError as error:
         endpoint.record_admin_miss(clock.now())
-        raise AdminServerError(describe_error(error)) from error
+        raise AdminServerError(describe_error(error), get_port_failure(error)) from error
     except HTTPException as error:
         endpoint.record_admin_miss(clock.now())
         raise AdminServerError(f"port {port} is not an AdminServer") from error
     except OSError as error:
-        if error.errno == errno.ECONNREFUSED or is_connection_refused(str(error)):
+        if get_port_failure(error) is PortFailure.REFUSED:
             endpoint.record_admin_miss(clock.now())
-        raise AdminServerError(describe_error(error)) from error
+        raise AdminServerError(describe_error(error), get_port_failure(error)) from error
 
 
 def _send_request(sock: socket.socket, command: str, timeout: float) -> bytes:

@@ -11,10 +11,10 @@ from collections.abc import Callable
 
 from zktui.clients.zookeeper.admin.parsers import format_excerpt
 from zktui.clients.zookeeper.admin.request_log import describe_word_reply, track_word
-from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused, is_reset
+from zktui.clients.zookeeper.connection.failures import QueryError, get_port_failure
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces import Dialer, DialError
-from zktui.core.interfaces.zookeeper import AckingSocket, TunnelLostError
+from zktui.core.interfaces.zookeeper import REFUSED_MESSAGE, AckingSocket, PortFailure, TunnelLostError
 from zktui.core.kube.objects import PodKey
 
 MAX_REPLY_BYTES = 4 * 1024 * 1024
@@ -55,7 +55,7 @@ _DRAIN_TIMEOUT = 3.0
 """Seconds for which the unneeded remainder of a reply is read in the background."""
 
 
-class NoReplyError(Exception):
+class NoReplyError(QueryError):
     """The request was delivered, but no complete reply arrived. The message is one line for the user."""
 
 
@@ -130,10 +130,11 @@ def exchange(
     except TunnelLostError:
         raise
     except DialError as error:  # A port-forward reports the pod side's error in place of the reply.
-        error_type = ClosedWithoutReplyError if is_reset(error) else NoReplyError
-        raise error_type(_shorten_error(str(error))) from error
+        failure = get_port_failure(error)
+        error_type = ClosedWithoutReplyError if failure is PortFailure.RESET else NoReplyError
+        raise error_type(describe_error(error), failure) from error
     except ConnectionError as error:
-        raise ClosedWithoutReplyError(f"connection lost: {error.strerror or error}") from error
+        raise ClosedWithoutReplyError(f"connection lost: {error.strerror or error}", get_port_failure(error)) from error
     except OSError as error:
         raise NoReplyError(f"connection lost: {error.strerror or error}") from error
     finally:
@@ -267,12 +268,9 @@ def _receive_chunk(sock: socket.socket, word: str, chunks: list[bytes], deadline
                 return None
 
 
-def _shorten_error(message: str) -> str:
-    """Shorten an error message. The kubelet's text for a refused connection also names its sandbox and addresses."""
-    return "connection refused" if is_connection_refused(message) else format_excerpt(message, 160)
-
-
 def describe_error(error: Exception) -> str:
     """Return a connection error as one short line for the user."""
+    if get_port_failure(error) is PortFailure.REFUSED:
+        return REFUSED_MESSAGE
     message = error.strerror if isinstance(error, OSError) and error.strerror else str(error)
-    return _shorten_error(message) or type(error).__name__
+    return format_excerpt(message, 160) or type(error).__name__

@@ -15,8 +15,8 @@ from zktui.clients.zookeeper.admin.four_letter import (
     NoReplyError,
     describe_error,
 )
-from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
-from zktui.core.interfaces import DialError
+from zktui.clients.zookeeper.connection.failures import get_port_failure
+from zktui.core.interfaces.zookeeper import PortFailure
 
 
 class NoTlsError(Exception):
@@ -46,8 +46,8 @@ def exchange(sock: socket.socket, word: str, timeout: float) -> str:
             error_type = NoReplyError if query.word_sent else NoTlsError
             raise error_type(f"no response in {timeout:g}s") from error
         except OSError as error:
-            if is_connection_refused(describe_error(error)):
-                raise DialError(error.errno, "connection refused") from error
+            if get_port_failure(error) is PortFailure.REFUSED:
+                raise
             raise query.make_closed_error(describe_error(error)) from error
 
     if not query.reply:

@@ -28,11 +28,11 @@ from zktui.clients.zookeeper.admin.parsers import (
     parse_srvr,
 )
 from zktui.clients.zookeeper.admin.request_log import describe_word_reply, track_word
-from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Endpoint
+from zktui.clients.zookeeper.connection.failures import get_port_failure
 from zktui.clients.zookeeper.connection.predial import PooledConnection, PredialPool
 from zktui.core.interfaces import Clock, DialError
-from zktui.core.interfaces.zookeeper import TunnelLostError
+from zktui.core.interfaces.zookeeper import REFUSED_MESSAGE, PortFailure, TunnelLostError
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.metrics import RequestCount
 from zktui.core.zookeeper.own_requests import count_own_requests
@@ -59,7 +59,6 @@ _REFUSAL_TIMEOUT = 0.2
 """Seconds to wait for a refused connection to be reported."""
 _TLS_RETRY_INTERVAL = 30.0
 """Seconds between TLS handshakes with a server that has never answered, once the quick retries are used up."""
-REFUSED_MESSAGE = "connection refused"
 LEADER_NOT_SERVING_NOTE = "the leader accepts no clients (just elected, or leaderServes=no)"
 # Dial errors that prove that the pod was reached. After any other error, that is unknown.
 _POD_SIDE_ERRNOS = frozenset({errno.ECONNREFUSED, errno.ECONNRESET})
@@ -73,6 +72,16 @@ class PollOutcome(NamedTuple):
 
     report: MemberReport
     reached: bool
+    failure: PortFailure = PortFailure.OTHER
+
+    @classmethod
+    def from_refusal(cls, pod: PodKey, at: float) -> PollOutcome:
+        report = MemberReport(pod, at, ServerMode.UNREACHABLE, error=REFUSED_MESSAGE)
+        return cls(report, reached=True, failure=PortFailure.REFUSED)
+
+    @property
+    def is_refused(self) -> bool:
+        return self.failure is PortFailure.REFUSED
 
 
 class MemberPoller:
@@ -105,8 +114,7 @@ class MemberPoller:
             report = MemberReport(pod, started_at, error=endpoint.foreign_reason, source="srvr")
             return PollOutcome(report, reached=True)
         if endpoint.bound:  # A port-forward would be refused again; `pod_address` takes over.
-            report = MemberReport(pod, started_at, ServerMode.UNREACHABLE, error=REFUSED_MESSAGE)
-            return PollOutcome(report, reached=True)
+            return PollOutcome.from_refusal(pod, started_at)
         reply_timeout = timeout or DEFAULT_TIMEOUT
         if endpoint.tls_only:
             return self._poll_tls_only(endpoint, pod, reply_timeout)
@@ -117,10 +125,11 @@ class MemberPoller:
             return self._build_dial_failure(port, pod, started_at, error)
         except (NoReplyError, OSError) as error:
             is_starting = endpoint.is_starting(self._clock.timestamp())
-            may_speak_tls = not (endpoint.identified or is_starting or is_connection_refused(str(error)))
+            is_refused = get_port_failure(error) is PortFailure.REFUSED
+            may_speak_tls = not (endpoint.identified or is_starting or is_refused)
             if may_speak_tls and self._detect_tls(endpoint, pod, reply_timeout):
                 return self._poll_tls_only(endpoint, pod, reply_timeout)
-            return PollOutcome(self._build_failure_report(pod, started_at, ServerMode.UNREACHABLE, error), reached=True)
+            return self._build_failure(pod, started_at, error)
 
         if is_zookeeper(text):
             endpoint.identified = True
@@ -146,13 +155,12 @@ class MemberPoller:
             return self._send_srvr(port, pod, stream=None, timeout=timeout, fresh=True)
 
     def _build_dial_failure(self, port: int, pod: PodKey, started_at: float, error: DialError) -> PollOutcome:
-        reached = error.errno in _POD_SIDE_ERRNOS
-        mode = ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN
-        report = self._build_failure_report(pod, started_at, mode, error)
+        outcome = self._build_failure(pod, started_at, error)
+        report = outcome.report
         dial_time = self._pool.get_dial_time(pod, port)
         if dial_time >= _REPORTED_DIAL_SECONDS:
             report = replace(report, error=f"{report.error}; connecting takes {dial_time:.1f}s")
-        return PollOutcome(report, reached=reached)
+        return outcome._replace(report=report)
 
     def read_metrics(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberDetail:
         """Return the metrics from `mntr`, or else from the AdminServer. Before 3.6, neither counts expiries."""
@@ -250,14 +258,8 @@ class MemberPoller:
                 return PollOutcome(replace(report, note=endpoint.tls_note), reached=True)
         except four_letter_tls.ClientCertRequiredError:
             endpoint.needs_client_cert = True
-        except four_letter_tls.NoTlsError as error:
-            return PollOutcome(self._build_failure_report(pod, started_at, ServerMode.UNREACHABLE, error), reached=True)
-        except (NoReplyError, OSError) as error:
-            reached = (
-                not isinstance(error, DialError) or error.errno in _POD_SIDE_ERRNOS or is_connection_refused(str(error))
-            )
-            mode = ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN
-            return PollOutcome(self._build_failure_report(pod, started_at, mode, error), reached=reached)
+        except (four_letter_tls.NoTlsError, NoReplyError, OSError) as error:
+            return self._build_failure(pod, started_at, error)
 
         report = MemberReport(pod, started_at, error=reason, source="srvr", duration=self._clock.now() - started_at)
         return PollOutcome(report, reached=True)
@@ -303,8 +305,13 @@ class MemberPoller:
             record.outcome = describe_word_reply(text)
         return text, sent_at
 
-    def _build_failure_report(self, pod: PodKey, started_at: float, mode: ServerMode, error: Exception) -> MemberReport:
-        return MemberReport(pod, started_at, mode, error=describe_error(error), duration=self._clock.now() - started_at)
+    def _build_failure(self, pod: PodKey, started_at: float, error: Exception) -> PollOutcome:
+        failure = get_port_failure(error)
+        reached = not isinstance(error, DialError) or error.errno in _POD_SIDE_ERRNOS or failure is PortFailure.REFUSED
+        mode = ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN
+        duration = self._clock.now() - started_at
+        report = MemberReport(pod, started_at, mode, error=describe_error(error), duration=duration)
+        return PollOutcome(report, reached=reached, failure=failure)
 
     def _build_detailed_report(
         self, port: int, pod: PodKey, sent_at: float, timeout: float, text: str, detail: bool

@@ -14,13 +14,13 @@ from functools import partial
 
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError
-from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
+from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, MemberPoller, PollOutcome
 from zktui.clients.zookeeper.admin.parsers import format_excerpt, is_zookeeper
 from zktui.clients.zookeeper.admin.request_log import describe_word_reply, track_word
 from zktui.clients.zookeeper.admin.tls_exec import TlsExecClient
-from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache
 from zktui.core.interfaces import Clock, PodExecutor, Rejection, Success, failure_reason
+from zktui.core.interfaces.zookeeper import REFUSED_MESSAGE, PortFailure
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.util.concurrency import DaemonThreadPool
@@ -73,7 +73,7 @@ class PodAddressFallback:
     ) -> PollOutcome:
         """Return `outcome`, unless its port-forward was refused and the server may be listening on another address."""
         endpoint = self._endpoints.get(ensemble, pod)
-        if not is_refused(outcome):
+        if not outcome.is_refused:
             client_port_answered = outcome.report.source not in ("", adminserver.SOURCE)
             endpoint.on_localhost |= client_port_answered
             return outcome
@@ -85,7 +85,7 @@ class PodAddressFallback:
         try:
             report = await self._read_status(ensemble, pod, endpoint, timeout or DEFAULT_TIMEOUT)
         except NoReplyError as error:
-            return PollOutcome(replace(outcome.report, error=str(error)), reached=True)
+            return PollOutcome(replace(outcome.report, error=str(error)), reached=True, failure=error.failure)
         except InconclusiveError as error:
             return self._infer_outcome(ensemble, pod, endpoint, outcome, cause=str(error))
 
@@ -93,7 +93,7 @@ class PodAddressFallback:
             # The server may simply have finished starting since the port-forward was refused.
             poll = partial(self._poller.poll, endpoint, pod.key, timeout, detail=False)
             second_outcome = await self._threads.run(poll)
-            if not is_refused(second_outcome):
+            if not second_outcome.is_refused:
                 return second_outcome if second_outcome.report.source else PollOutcome(report, reached=True)
             endpoint.bound = True
             endpoint.identified = True
@@ -101,8 +101,7 @@ class PodAddressFallback:
 
     async def is_bound(self, ensemble: Ensemble, pod: Pod) -> bool:
         """Return whether a server that has just refused a port-forward answers through a fallback."""
-        refused = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=REFUSED_MESSAGE)
-        await self.recheck(ensemble, pod, PollOutcome(refused, reached=True))
+        await self.recheck(ensemble, pod, PollOutcome.from_refusal(pod.key, self._clock.now()))
         return self._endpoints.get(ensemble, pod).bound
 
     async def send_word(self, ensemble: Ensemble, pod: Pod, word: str, timeout: float) -> Success[str]:
@@ -129,8 +128,9 @@ class PodAddressFallback:
         try:
             return await self._threads.run(partial(self._poller.query_admin_fallback, endpoint, pod.key, timeout))
         except adminserver.AdminServerError as error:
-            if endpoint.admin_responded and is_connection_refused(str(error)):
-                raise NoReplyError(REFUSED_MESSAGE) from error  # Both ports have closed, so the process has exited.
+            if endpoint.admin_responded and error.failure is PortFailure.REFUSED:
+                # Both ports have closed, so the process has exited.
+                raise NoReplyError(REFUSED_MESSAGE, PortFailure.REFUSED) from error
             admin_cause = "disabled" if endpoint.admin_port is None else str(error)
 
         try:
@@ -182,7 +182,7 @@ class PodAddressFallback:
             result = reply.value
             # Without -v, nc reports a refused connection by its exit code alone.
             nc_refused = tool == "nc" and result.exit_code == 1 and not result.stderr
-            refused = is_connection_refused(result.stderr) or nc_refused
+            refused = PortFailure.parse(result.stderr) is PortFailure.REFUSED or nc_refused
             has_tool_run = result.stdout or refused or result.exit_code == 0
             if not has_tool_run:
                 continue
@@ -210,14 +210,10 @@ class PodAddressFallback:
         return PollOutcome(replace(outcome.report, mode=ServerMode.UNKNOWN, error=f"{state}; {cause}"), reached=True)
 
 
-def is_refused(outcome: PollOutcome) -> bool:
-    return outcome.report.mode is ServerMode.UNREACHABLE and is_connection_refused(outcome.report.error)
-
-
 def _make_refusal_error(endpoint: Endpoint, pod_ip: str) -> Exception:
     """Return the error for a refusal at the pod's IP. It proves nothing about a server that is bound to another IP."""
     if _parse_ip(endpoint.bind_address) in (None, pod_ip):
-        return NoReplyError(REFUSED_MESSAGE)
+        return NoReplyError(REFUSED_MESSAGE, PortFailure.REFUSED)
     cause = f"the server is bound to {endpoint.bind_address}, not the pod's IP"
     return InconclusiveError(cause, retry_after=_UNAVAILABLE_RETRY_INTERVAL)
 

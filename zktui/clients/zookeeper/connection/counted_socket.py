@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import math
-import re
 import socket
 import time
 from collections.abc import Callable
 from typing import Any, Self, cast
 
+from zktui.clients.zookeeper.connection.failures import get_port_failure
 from zktui.clients.zookeeper.connection.slots import MemberSlots, Slot
-from zktui.core.interfaces.zookeeper import AckingSocket, TunnelLostError
+from zktui.core.interfaces.zookeeper import AckingSocket, PortFailure, TunnelLostError
 
 LINGER_ANSWERED = 0.02
 """Seconds for which a server may still count a connection after its last reply, before it closes it itself."""
@@ -124,7 +124,7 @@ class CountedSocket:
 
     def _record_error(self, error: OSError) -> None:
         if not isinstance(error, TimeoutError | BlockingIOError | TunnelLostError):
-            self._record_end(rejected=is_reset(error))
+            self._record_end(rejected=get_port_failure(error) is PortFailure.RESET)
 
     def _record_end(self, *, rejected: bool) -> None:
         """Record that the pod's side has ended the connection."""
@@ -149,17 +149,3 @@ def wrap_socket(sock: socket.socket, member: MemberSlots, slot: Slot) -> Counted
     counted = _CountedAckingSocket(sock, member, slot)
     slot.is_delivered = lambda: counted.get_ack_time() is not None
     return counted
-
-
-_RESET_PATTERN = re.compile(r"connection reset|broken pipe", re.IGNORECASE)
-_REFUSED_PATTERN = re.compile(r"connection refused|failed to connect to localhost", re.IGNORECASE)
-
-
-def is_connection_refused(message: str) -> bool:
-    """Return whether an error message means that nothing listens on the pod's port."""
-    return _REFUSED_PATTERN.search(message) is not None
-
-
-def is_reset(error: OSError) -> bool:
-    """Return whether the server closed a connection with unread input. A port-forward reports that as text."""
-    return not isinstance(error, TunnelLostError) and _RESET_PATTERN.search(str(error)) is not None

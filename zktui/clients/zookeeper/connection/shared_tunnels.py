@@ -14,9 +14,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TypeVar
 
-from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
+from zktui.clients.zookeeper.connection.failures import get_port_failure
 from zktui.clients.zookeeper.connection.limiter import ConnectionLimiter
-from zktui.core.interfaces.zookeeper import SharedTunnel, SharingDialer
+from zktui.core.interfaces.zookeeper import PortFailure, SharedTunnel, SharingDialer
 from zktui.core.kube.objects import PodKey
 
 MIN_CONFIRM_TIMEOUT = 0.5
@@ -111,7 +111,7 @@ class SharedTunnels:
         try:
             result = send(None, timeout)
         except Exception as error:
-            state.is_listening = not is_connection_refused(str(error))
+            state.is_listening = get_port_failure(error) is not PortFailure.REFUSED
             raise
         state.is_listening = True
         state.replies += 1

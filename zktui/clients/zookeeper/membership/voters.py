@@ -39,14 +39,15 @@ from zktui.clients.zookeeper.admin.server_id import (
     parse_configuration,
 )
 from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
-from zktui.clients.zookeeper.connection.counted_socket import is_connection_refused
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache, ServerStart, get_server_start
+from zktui.clients.zookeeper.connection.failures import get_port_failure
 from zktui.clients.zookeeper.membership.from_logs import read_identity
 from zktui.clients.zookeeper.protocol.resumer import PodSessionResumer
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.session_pool import SessionPool
 from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionDeniedError, SessionLostError
 from zktui.core.interfaces import Clock, Dialer, LogSource, NoResponse, Reply, Success
+from zktui.core.interfaces.zookeeper import PortFailure
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.server_address import is_wildcard_host
 from zktui.core.zookeeper.timing import find_slowest_timing
@@ -92,6 +93,7 @@ class MembershipReport(Struct, frozen=True):
     """Whether the source would have reported groups and weights."""
     expires_at: float = float("inf")
     """When the server is to be queried again."""
+    failure: PortFailure = PortFailure.OTHER
 
     @property
     def voter_view(self) -> VoterView:
@@ -289,7 +291,7 @@ class MembershipReader:
         """Query by port-forward, or by exec or the AdminServer if the server is bound to its pod's address."""
         if self._fallback is None or not endpoint.bound or endpoint.tls_only:
             report = await self._threads.run(partial(self._query_server, ensemble, pod, start, endpoint))
-            refused = not report.responsive and is_connection_refused(report.reason)
+            refused = report.failure is PortFailure.REFUSED
             if self._fallback is None or not refused or not await self._fallback.is_bound(ensemble, pod):
                 return report
 
@@ -339,7 +341,7 @@ class MembershipReader:
                 return self._report_from_admin(pod, start, endpoint, "not serving requests")
             report = _report_from_conf(text)
         except (NoReplyError, OSError, ConfigParseError) as error:
-            return MembershipReport(reason=describe_error(error))
+            return MembershipReport(reason=describe_error(error), failure=get_port_failure(error))
         return report or self._query_without_conf(ensemble, pod, start, endpoint)
 
     def _query_without_conf(

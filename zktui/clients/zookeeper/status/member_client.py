@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, TypeVar
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import RETRY_DELAY, NoReplyError, describe_error, send_word
 from zktui.clients.zookeeper.admin.load_reader import CONNECTIONS, METRICS, LoadQuery, LoadReader
-from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
+from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, MemberPoller, PollOutcome
 from zktui.clients.zookeeper.admin.parsers import (
     NOT_SERVING_MESSAGE,
     ConfigParseError,
@@ -23,7 +23,7 @@ from zktui.clients.zookeeper.admin.parsers import (
     parse_cons,
     parse_dump,
 )
-from zktui.clients.zookeeper.admin.pod_address import InconclusiveError, PodAddressFallback, is_refused
+from zktui.clients.zookeeper.admin.pod_address import InconclusiveError, PodAddressFallback
 from zktui.clients.zookeeper.admin.tls_exec import TlsExecClient
 from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache, SessionDialer
@@ -281,9 +281,11 @@ class PodMemberClient:
         self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool
     ) -> PollOutcome:
         """Poll the member. A connection that failed because of the limit is no evidence that the member is down."""
-        if reason := not_running_reason(pod) or self._recall_refusal(ensemble, pod):
+        if reason := not_running_reason(pod):
             report = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=reason)
             return PollOutcome(report, reached=True)
+        if self._has_recent_refusal(ensemble, pod):
+            return PollOutcome.from_refusal(pod.key, self._clock.now())
 
         slots = self.limits.track(ensemble, pod)
         retries = _MAX_POLL_RETRIES
@@ -292,7 +294,7 @@ class PodMemberClient:
             slots.polled_at = started_at
             outcome = await self._poll_once(ensemble, pod, timeout, detail=detail)
             report = outcome.report
-            if is_refused(outcome):
+            if outcome.is_refused:
                 self._endpoints.get(ensemble, pod).refused_at = report.at
             if not outcome.reached and slots.stalled_at >= started_at:
                 report = replace(report, mode=ServerMode.UNREACHABLE, error="no response to an earlier request")
@@ -309,8 +311,8 @@ class PodMemberClient:
             retries -= 1
             await asyncio.sleep(RETRY_DELAY)
 
-    def _recall_refusal(self, ensemble: Ensemble, pod: Pod) -> str:
-        """Return the error of a recent refusal by a server that is starting or has shut down, or ""."""
+    def _has_recent_refusal(self, ensemble: Ensemble, pod: Pod) -> bool:
+        """Return whether a server that is starting or has shut down has just refused a connection."""
         endpoint = self._endpoints.get(ensemble, pod)
         if pod.is_terminating:
             ttl = _REFUSAL_TTL_TERMINATING
@@ -318,7 +320,7 @@ class PodMemberClient:
             ttl = 0.0
         else:
             ttl = _REFUSAL_TTL_STARTING
-        return REFUSED_MESSAGE if self._clock.now() - endpoint.refused_at < ttl else ""
+        return self._clock.now() - endpoint.refused_at < ttl
 
     def _is_limit_plausible(self, ensemble: Ensemble, pod: Pod) -> bool:
         """Return whether a connection limit could explain why the port closed without a reply."""

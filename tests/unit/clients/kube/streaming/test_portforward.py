@@ -19,7 +19,7 @@ from tests.unit.clients.kube.stream_handlers import PORT_FORWARD_PATH, accept_po
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.streaming.websocket import BINARY, FrameError, FrameReader
 from zktui.core.interfaces import DialError
-from zktui.core.interfaces.zookeeper import AckingSocket, TunnelLostError
+from zktui.core.interfaces.zookeeper import AckingSocket, PodSideError, PortFailure, TunnelLostError
 
 
 def dial_pod(connection: ClusterConnection) -> socket.socket:
@@ -109,9 +109,10 @@ def test_kubelet_error_is_raised_from_recv(server: FakeApiServer, make_connectio
     server.on("GET", PORT_FORWARD_PATH, refuse)
     with (
         dial_pod(make_connection()) as sock,
-        pytest.raises(DialError, match=r"^error forwarding port 2181: connection refused$") as error,
+        pytest.raises(PodSideError, match=r"^connection refused$") as error,
     ):
         sock.recv(100)
+    assert error.value.failure is PortFailure.REFUSED
     assert not isinstance(error.value, TunnelLostError)
 
 

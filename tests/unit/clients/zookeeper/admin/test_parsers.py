@@ -38,6 +38,7 @@ from zktui.clients.zookeeper.admin.parsers import (
     parse_srvr,
 )
 from zktui.core.interfaces import DialError
+from zktui.core.interfaces.zookeeper import PodSideError
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import MemberDetail, Server, ServerMode, ServerRole
 
@@ -403,7 +404,7 @@ def test_port_forward_error_on_recv_is_summarized(forward_error: str, message: s
 
     class FailingSocket(socket.socket):
         def recv(self, bufsize: int, flags: int = 0, /) -> bytes:
-            raise DialError(forward_error)
+            raise PodSideError(forward_error)
 
     class StubDialer:
         def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
