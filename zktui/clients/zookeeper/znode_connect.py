@@ -9,8 +9,8 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
+from zktui.clients.zookeeper.admin.cons import parse_cons
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
-from zktui.clients.zookeeper.admin.load_parsers import parse_cons_connections
 from zktui.clients.zookeeper.connection.endpoints import SessionDialer
 from zktui.clients.zookeeper.connection.tls_dialer import TlsDialer
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
@@ -257,7 +257,7 @@ def _list_clients(dialer: Dialer, routes: Sequence[_Route]) -> dict[str, str]:
             text = send_word(dialer, route.pod, route.port, "cons", CONNECT_TIMEOUT)
         except (NoReplyError, OSError):
             continue
-        addresses |= {hex(client.session): client.address for client in parse_cons_connections(text) or ()}
+        addresses |= {hex(client.session): client.address for client in parse_cons(text) or ()}
     return addresses
 
 

@@ -71,3 +71,5 @@ class ClientConnection(Struct, frozen=True):
     """The client's IP address and port."""
     received: int = 0
     """The requests that the member has received on this connection, including pings."""
+    timeout: int | None = None
+    """The session timeout in milliseconds, if `cons` reported it."""

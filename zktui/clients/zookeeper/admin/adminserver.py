@@ -19,6 +19,7 @@ from zktui.clients.zookeeper.admin.parsers import (
     format_excerpt,
     parse_mode,
     parse_version,
+    to_count,
 )
 from zktui.clients.zookeeper.admin.request_log import log_query
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
@@ -28,7 +29,7 @@ from zktui.core.interfaces.zookeeper import PortFailure
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import get_mapping, get_string, get_strings, parse_object
 from zktui.core.zookeeper.server_address import is_ip_address
-from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, PeerAddress, Server, ServerMode, Zxid
+from zktui.core.zookeeper.types import EnsembleConfig, PeerAddress, Server, ServerMode, Zxid
 from zktui.util.text import format_size
 
 SOURCE = "AdminServer"
@@ -132,7 +133,7 @@ def parse_stats(body: bytes) -> ServerStatus:
 
     stats = get_mapping(reply, "server_stats")
     mode = parse_mode(stats.get("server_state"))
-    zxid = _as_count(stats.get("last_processed_zxid"))
+    zxid = to_count(stats.get("last_processed_zxid"))
     error = ""
     if mode is ServerMode.UNKNOWN:
         error = f"unexpected {SOURCE} response: {format_excerpt(body.decode('utf-8', 'replace'))}"
@@ -140,12 +141,12 @@ def parse_stats(body: bytes) -> ServerStatus:
         mode,
         zxid=Zxid(zxid) if zxid is not None else None,
         version=parse_version(str(reply.get("version") or "")),
-        connections=_as_count(stats.get("num_alive_client_connections")),
+        connections=to_count(stats.get("num_alive_client_connections")),
         latency=_parse_latency(stats),
-        outstanding=_as_count(stats.get("outstanding_requests")),
-        znodes=_as_count(reply.get("node_count")),
+        outstanding=to_count(stats.get("outstanding_requests")),
+        znodes=to_count(reply.get("node_count")),
         error=error,
-        received=_as_count(stats.get("packets_received")),
+        received=to_count(stats.get("packets_received")),
     )
 
 
@@ -158,26 +159,9 @@ def _parse_latency(stats: Mapping[str, object]) -> tuple[float, float, float] | 
     return None
 
 
-def parse_monitor(body: bytes) -> MemberDetail:
-    """Return the metrics in a reply to `monitor`. The Prometheus metrics provider writes them as floats."""
-    reply = parse_object(body)
-
-    def get_count(key: str) -> int | None:
-        number = reply.get(key)
-        return _as_count(int(number) if isinstance(number, float) and number.is_integer() else number)
-
-    return MemberDetail(
-        ephemerals=get_count("ephemerals_count"),
-        data_bytes=get_count("approximate_data_size"),
-        expired_sessions=get_count("stale_sessions_expired"),
-        local_sessions=get_count("local_sessions"),
-        leader_uptime=get_count("leader_uptime"),
-    )
-
-
 def parse_client_port(body: bytes) -> int | None:
     """Return the client port in a reply to `configuration`, or None if it names none."""
-    return _as_count(parse_object(body).get("client_port"))
+    return to_count(parse_object(body).get("client_port"))
 
 
 def parse_voting_view(body: bytes) -> EnsembleConfig | str:
@@ -213,7 +197,3 @@ def _parse_ports_by_host(server: object, key: str) -> dict[str, int]:
             host, port = match.groups()
             ports[host] = int(port)
     return ports
-
-
-def _as_count(value: object) -> int | None:
-    return value if isinstance(value, int) and not isinstance(value, bool) and value >= 0 else None

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
-from zktui.clients.zookeeper.admin import adminserver, load_parsers
+from zktui.clients.zookeeper.admin import adminserver, cons, mntr
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, describe_error, send_word
 from zktui.clients.zookeeper.admin.parsers import NOT_SERVING_MESSAGE, disabled_reason
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
@@ -31,16 +31,16 @@ class LoadQuery(Generic[T]):
 
 METRICS = LoadQuery(
     word="mntr",
-    parse_text=load_parsers.parse_mntr_metrics,
+    parse_text=mntr.parse_mntr_metrics,
     command="monitor",
-    parse_body=load_parsers.parse_monitor_metrics,
+    parse_body=mntr.parse_monitor_metrics,
     shares_tunnel=True,
 )
 CONNECTIONS = LoadQuery(
     word="cons",
-    parse_text=load_parsers.parse_cons_connections,
+    parse_text=cons.parse_cons,
     command="connections",
-    parse_body=load_parsers.parse_admin_connections,
+    parse_body=cons.parse_admin_connections,
     shares_tunnel=False,
 )
 

@@ -17,14 +17,12 @@ from zktui.clients.zookeeper.admin.four_letter import (
     exchange,
     send_word,
 )
+from zktui.clients.zookeeper.admin.mntr import MntrReply, has_all_mntr_keys, parse_mntr, parse_monitor
 from zktui.clients.zookeeper.admin.parsers import (
-    MntrReply,
     ServerStatus,
     disabled_reason,
     format_excerpt,
-    has_all_mntr_keys,
     is_zookeeper,
-    parse_mntr,
     parse_srvr,
 )
 from zktui.clients.zookeeper.admin.request_log import describe_word_reply, track_word
@@ -172,7 +170,7 @@ class MemberPoller:
             reply, _ = adminserver.query(self._pool, self._clock, pod, endpoint, "monitor", timeout)
         except adminserver.AdminServerError:
             return MemberDetail()
-        return adminserver.parse_monitor(reply)
+        return parse_monitor(reply)
 
     def _check_leader(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberReport | None:
         """Return the AdminServer's report if it shows a leader, else None.

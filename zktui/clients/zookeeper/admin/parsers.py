@@ -14,10 +14,11 @@ from msgspec import Struct
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.server_address import is_wildcard_host
 from zktui.core.zookeeper.timing import UNKNOWN_TIMING, parse_timing
-from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, PeerAddress, Server, ServerMode, ServerRole, Zxid
+from zktui.core.zookeeper.types import EnsembleConfig, PeerAddress, Server, ServerMode, ServerRole, Zxid
 from zktui.util.java_properties import parse_properties
 from zktui.util.structs import replace
 
+UINT64_MAX = 2**64 - 1
 NOT_SERVING_MESSAGE = "This ZooKeeper instance is not currently serving requests"
 _DISABLED_PATTERN = re.compile(r"^(\w{4}) is not executed because it is not in the whitelist")
 _VERSION_PATTERN = re.compile(r"(?P<version>[^,\s]+?)(?:--?[0-9a-f]{7,})?(?:,|\s|$)")
@@ -102,58 +103,13 @@ def parse_version(text: str) -> str:
     return match["version"] if match else ""
 
 
-class MntrReply(NamedTuple):
-    """A parsed reply to `mntr`. The mode is UNKNOWN if the reply names none."""
-
-    mode: ServerMode
-    version: str
-    detail: MemberDetail
-
-
-def parse_mntr(text: str) -> MntrReply | None:
-    """Parse a reply to `mntr`.
-
-    Return None if the word is disabled, the server is not serving, or the text is something else. A last line without
-    its end is ignored, because a number that is cut off looks like a smaller one.
-    """
-    fields = dict(_iter_pairs(text.rpartition("\n")[0], "\t"))
-    if "zk_version" not in fields:
+def to_count(value: object) -> int | None:
+    """Return a count, or None for any other value. The Prometheus metrics provider writes floats, such as 1.0E7."""
+    if isinstance(value, float) and value.is_integer():
+        value = int(value)
+    if isinstance(value, bool) or not isinstance(value, int):
         return None
-    mode = parse_mode(fields.get("zk_server_state"))
-    detail = MemberDetail(
-        synced_followers=_parse_count(fields.get("zk_synced_followers")),
-        watches=_parse_count(fields.get("zk_watch_count")),
-        ephemerals=_parse_count(fields.get("zk_ephemerals_count")),
-        data_bytes=_parse_count(fields.get("zk_approximate_data_size")),
-        quorum_size=_parse_count(fields.get("zk_quorum_size")),
-        znodes=_parse_count(fields.get("zk_znode_count")),
-        expired_sessions=_parse_count(fields.get("zk_stale_sessions_expired")),
-        local_sessions=_parse_count(fields.get("zk_local_sessions")),
-        leader_uptime=_parse_count(fields.get("zk_leader_uptime")),
-    )
-    return MntrReply(mode, parse_version(fields["zk_version"]), detail)
-
-
-_COMMON_MNTR_KEYS = (
-    "znode_count",
-    "watch_count",
-    "ephemerals_count",
-    "approximate_data_size",
-    "quorum_size",
-    "stale_sessions_expired",
-)
-_LEADER_MNTR_KEYS = ("synced_followers", "leader_uptime")
-
-
-def has_all_mntr_keys(text: str) -> bool:
-    """Return whether a partial reply to `mntr` has every key that `parse_mntr` reads, as of ZooKeeper 3.6 and later.
-
-    The reply has no end marker, and about 500 lines of unneeded metrics follow these keys.
-    """
-    fields = {key.removeprefix("zk_"): value for key, value in _iter_pairs(text, "\t")}
-    is_leader = fields.get("server_state") == ServerMode.LEADER
-    required = (*_COMMON_MNTR_KEYS, *_LEADER_MNTR_KEYS) if is_leader else _COMMON_MNTR_KEYS
-    return "version" in fields and "server_state" in fields and all(key in fields for key in required)
+    return value if 0 <= value <= UINT64_MAX else None
 
 
 class ConfReply(NamedTuple):
@@ -184,21 +140,6 @@ def parse_conf(text: str) -> ConfReply | None:
         min_session_timeout=_parse_count(fields.get("minSessionTimeout")),
         config=config if config.servers else None,
     )
-
-
-_SESSION_PATTERN = re.compile(r"\bsid=(0x[0-9a-fA-F]+)")
-_TIMEOUT_PATTERN = re.compile(r"\bto=(\d+)")
-
-
-def parse_cons(text: str) -> dict[str, int]:
-    """Parse a reply to `cons` into a map from session id (0x…) to session timeout in milliseconds."""
-    timeouts: dict[str, int] = {}
-    for line in text.splitlines():
-        session = _SESSION_PATTERN.search(line)
-        timeout = _TIMEOUT_PATTERN.search(line)
-        if session is not None and timeout is not None:
-            timeouts[session[1].lower()] = int(timeout[1])
-    return timeouts
 
 
 def parse_dump(text: str) -> dict[str, int]:
@@ -322,7 +263,6 @@ def _parse_config_int(text: str) -> int:
 
 
 def _parse_count(text: str | None) -> int | None:
-    """Parse a count, or return None. Some versions of `mntr` write counts as floats (`zk_synced_followers 2.0`)."""
     try:
         return None if text is None else int(float(text))
     except (ValueError, OverflowError):

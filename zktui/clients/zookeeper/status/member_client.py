@@ -12,6 +12,7 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, TypeVar
 
 from zktui.clients.zookeeper.admin import adminserver
+from zktui.clients.zookeeper.admin.cons import parse_cons
 from zktui.clients.zookeeper.admin.four_letter import RETRY_DELAY, NoReplyError, describe_error, send_word
 from zktui.clients.zookeeper.admin.load_reader import CONNECTIONS, METRICS, LoadQuery, LoadReader
 from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, MemberPoller, PollOutcome
@@ -20,7 +21,6 @@ from zktui.clients.zookeeper.admin.parsers import (
     ConfigParseError,
     disabled_reason,
     parse_conf,
-    parse_cons,
     parse_dump,
 )
 from zktui.clients.zookeeper.admin.pod_address import InconclusiveError, PodAddressFallback
@@ -641,14 +641,17 @@ def _parse_sessions(conf: str, cons: str, dump: str) -> MemberSessions:
         parsed_conf = parse_conf(conf)
     except ConfigParseError:
         parsed_conf = None
+    min_timeout = parsed_conf.min_session_timeout if parsed_conf is not None else None
+    connections = parse_cons(cons)
+    if connections is None:
+        return MemberSessions(min_timeout=min_timeout)
+
     ephemerals = parse_dump(dump)
-    sessions = {
-        session: timeout for session, timeout in parse_cons(cons).items() if not is_own_session(int(session, 16))
-    }
+    timeouts = {client.session: client.timeout for client in connections if not is_own_session(client.session)}
     return MemberSessions(
-        min_timeout=parsed_conf.min_session_timeout if parsed_conf is not None else None,
-        shortest_timeout=min(sessions.values(), default=None),
-        ephemerals=sum(ephemerals.get(session, 0) for session in sessions) if cons and dump else None,
+        min_timeout=min_timeout,
+        shortest_timeout=min(filter(None, timeouts.values()), default=None),
+        ephemerals=sum(ephemerals.get(hex(session), 0) for session in timeouts) if dump else None,
     )
 
 

@@ -23,17 +23,16 @@ from tests.unit.clients.zookeeper.servers import (
     make_pod,
 )
 from zktui.clients.zookeeper.admin import adminserver
+from zktui.clients.zookeeper.admin.cons import parse_cons
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
+from zktui.clients.zookeeper.admin.mntr import has_all_mntr_keys, parse_mntr, parse_monitor
 from zktui.clients.zookeeper.admin.parsers import (
     ConfigParseError,
     disabled_reason,
     format_excerpt,
-    has_all_mntr_keys,
     parse_conf,
     parse_config,
-    parse_cons,
     parse_dump,
-    parse_mntr,
     parse_server,
     parse_srvr,
 )
@@ -441,8 +440,9 @@ Connections Sets (1)/(1):
 
 
 def test_parse_cons_returns_session_timeouts() -> None:
-    assert parse_cons(CONS) == {"0x10000a2f4b30000": 30000, "0x10000a2f4b30001": 4000}
-    assert parse_cons("cons is not executed because it is not in the whitelist.\n") == {}
+    timeouts = {hex(client.session): client.timeout for client in parse_cons(CONS)}
+    assert timeouts == {"0x10000a2f4b30000": 30000, "0x10000a2f4b30001": 4000}
+    assert parse_cons("cons is not executed because it is not in the whitelist.\n") is None
 
 
 def test_parse_dump_counts_ephemerals_per_session() -> None:
@@ -451,7 +451,7 @@ def test_parse_dump_counts_ephemerals_per_session() -> None:
 
 
 def test_admin_server_gives_the_size_of_the_tree_and_only_named_addresses():
-    assert adminserver.parse_monitor(b'{"approximate_data_size": 3.0e4}').data_bytes == 30_000
+    assert parse_monitor(b'{"approximate_data_size": 3.0e4}').data_bytes == 30_000
     view = {
         str(n): {"server_addresses": [f"{host}:2888"], "election_addresses": [f"{host}:3888"]}
         for n, host in enumerate(("zk-0.zk-hs", "10.0.0.7", "[fd00::1]"))

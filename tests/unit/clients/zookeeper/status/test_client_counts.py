@@ -12,9 +12,8 @@ from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.fake_admin import make_admin_handler
 from tests.unit.clients.zookeeper.servers import REPLIES_DIR, LoopbackDialer, make_ensemble, make_pod
 from tests.unit.clocks import RealClock
-from zktui.clients.zookeeper.admin.adminserver import parse_monitor
 from zktui.clients.zookeeper.admin.member_poller import MemberPoller
-from zktui.clients.zookeeper.admin.parsers import parse_mntr
+from zktui.clients.zookeeper.admin.mntr import parse_mntr, parse_monitor
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
