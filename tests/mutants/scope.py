@@ -131,6 +131,7 @@ GROUPS: dict[str, dict[str, str]] = {
         "maintenance/snapshot/paths.py": WHOLE_MODULE,
         "maintenance/snapshot/placement.py": WHOLE_MODULE,
         "maintenance/snapshot/restart_facts.py": WHOLE_MODULE,
+        "maintenance/snapshot/liveness.py": WHOLE_MODULE,
         "maintenance/snapshot/server_files.py": WHOLE_MODULE,
         "operations/drills/findings.py": WHOLE_MODULE,
         "operations/rollout/findings.py": WHOLE_MODULE,

@@ -22,7 +22,13 @@ EXIT_NO_GO = 3
 SHORT_WAIT_FLAGS = ("--dwell", "2s", "--hold", "0s")
 RESTART_FINDINGS = {
     *("disk-space", "disk-space-low", "peer-connections", "missing-dependency"),
-    *("jaas-changed", "liveness-counts-followers", "storage-unchecked"),
+    *(
+        "jaas-changed",
+        "liveness-counts-followers",
+        "liveness-needs-quorum",
+        "liveness-loses-reply",
+        "storage-unchecked",
+    ),
 }
 
 

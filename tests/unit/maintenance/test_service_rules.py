@@ -17,7 +17,7 @@ from zktui.core.kube.objects import Container, OwnerReference
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Until
 from zktui.maintenance.resume.stopped_runs import REPEAT_CODE
-from zktui.maintenance.snapshot.server_files import LIVENESS_CODE
+from zktui.maintenance.snapshot.liveness import COUNTS_FOLLOWERS_CODE
 
 EXEC = replace(OPTIONS, exec=ExecCommand("reboot"))
 COUNTING_PROBE = Container("zk", image="zookeeper", liveness_command=("grep", "zk_synced_followers"))
@@ -85,7 +85,7 @@ async def test_review_checks_each_ensemble_on_a_shared_node(instant):
     cluster.list_pods_on_node = lambda name, **_: select(node=name)
     instant.build_view = lambda: replace(view, ensembles=(*view.ensembles, replace(view.ensembles[0], ensemble=second)))
     plan = await instant.create_service(instant.state_dir, None).review(["node-1"], OPTIONS)
-    assert len(plan.ensembles) == 2 and list_codes(plan).count(LIVENESS_CODE) == 1
+    assert len(plan.ensembles) == 2 and list_codes(plan).count(COUNTS_FOLLOWERS_CODE) == 1
 
 
 async def test_sessions_own_run_is_unfinished_only_after_it_is_detached(harness):
@@ -136,5 +136,5 @@ async def test_resume(harness, case, changes, warns):
     (run,) = await harness.run_until_complete(harness.service.list_unfinished())
     engine = await harness.run_until_complete(harness.service.resume(run, changes=changes))
     await harness.run_until_complete(harness.service.detach())
-    assert any(event.code == LIVENESS_CODE for event in engine.journal.events) is warns
+    assert any(event.code == COUNTS_FOLLOWERS_CODE for event in engine.journal.events) is warns
     assert engine.run.plan.options.until is (changes and changes.until)

@@ -162,7 +162,7 @@ async def _inspect_containers(
 async def read_changed_config_maps(
     executor: PodExecutor | None, ensemble: Ensemble, pods: Sequence[Pod], reports: Reports
 ) -> dict[str, tuple[str, ...]]:
-    return await find_changed_config_maps(executor, ensemble, [pod for pod in pods if _can_inspect(reports, pod)])
+    return await find_changed_config_maps(executor, ensemble, [pod for pod in pods if can_inspect(reports, pod)])
 
 
 async def read_container_findings(
@@ -181,7 +181,7 @@ async def check_containers(
     acknowledged: Collection[str] = (),
 ) -> tuple[Finding, ...]:
     """Return the findings about certificates, JAAS files and probes, which are not read again while members move."""
-    files = check_server_files(executor, ensemble, [pod for pod in pods if _can_inspect(reports, pod)])
+    files = check_server_files(executor, ensemble, [pod for pod in pods if can_inspect(reports, pod)])
     if executor is None:
         return tuple(await files)
     certificates = check_certificates(executor, logs, ensemble, pods, timestamp, acknowledged)
@@ -220,7 +220,7 @@ async def _refresh_storage(
     known = {pod.uid: snapshot.storage[pod.uid] for pod in pods if pod.uid in snapshot.storage}
     # All are repeated together, so that they do not expire one after another.
     has_expired = has_expired_storage(snapshot, ensemble, clock.now(), max_age)
-    has_new_member = any(pod.uid not in known and _can_inspect(snapshot.reports, pod) for pod in pods)
+    has_new_member = any(pod.uid not in known and can_inspect(snapshot.reports, pod) for pod in pods)
     known_size = find_data_size((member.report for member in snapshot.list_members(ensemble)), known.values())
 
     def is_current(storage: MemberStorage) -> bool:
@@ -231,7 +231,7 @@ async def _refresh_storage(
         return not (has_expired or has_new_member or is_retry_due)
 
     kept = {uid: storage for uid, storage in known.items() if is_current(storage)}
-    due = [pod for pod in pods if pod.uid not in kept and _can_inspect(snapshot.reports, pod)]
+    due = [pod for pod in pods if pod.uid not in kept and can_inspect(snapshot.reports, pod)]
 
     inspections, size = await asyncio.gather(
         gather_by_key({pod.uid: _inspect(members, clock, ensemble, pod, known.get(pod.uid)) for pod in due}),
@@ -247,7 +247,7 @@ def has_expired_storage(snapshot: ClusterSnapshot, ensemble: Ensemble, now: floa
     return any(storage is not None and not storage.denied and now - storage.at >= max_age for storage in inspections)
 
 
-def _can_inspect(reports: Reports, pod: Pod) -> bool:
+def can_inspect(reports: Reports, pod: Pod) -> bool:
     """Return whether an exec is likely to return. One into a pod on a dead node only times out."""
     report = reports.get(pod.uid)
     is_silent = report is not None and report.mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)

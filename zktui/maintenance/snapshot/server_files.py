@@ -14,27 +14,20 @@ from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.certificates import compute_load_deadline
 from zktui.maintenance.snapshot.cluster_snapshot import gather_by_key
 from zktui.maintenance.snapshot.keystore import EXEC_TIMEOUT, GREP_ARGUMENTS_SCRIPT
+from zktui.maintenance.snapshot.liveness import check_liveness
 from zktui.util.text import group_names
 
 JAAS_CODE = "jaas-changed"
-LIVENESS_CODE = "liveness-counts-followers"
-FOLLOWER_COUNT_PATTERN = "synced_followers|zk_followers|zk_learners"
-MAX_SCRIPTS = 3
 
 _JAAS_PATTERN = r"-Djava\.security\.auth\.login\.config==?(/[^ ]+)"
-_SEARCH_SCRIPT = (
-    'f=$(command -v "$2" || echo "$2"); test -f "$f" && grep -a -o -E -e "^[^#]*($1)" "$f" | grep -a -o -E -e "$1"'
-)
-"""Prints a pattern's matches outside the comments of a script, which may be on the PATH. A pipe is never opened."""
-_NOT_A_SCRIPT_PATTERN = re.compile(r"[\d-].*|/dev/.*|(.*/)?(sh|bash|env|timeout|exec|echo|printf|nc|grep)")
 
 
 async def check_server_files(executor: PodExecutor | None, ensemble: Ensemble, pods: Sequence[Pod]) -> list[Finding]:
     """Return the warnings about these running pods. This takes two rounds of commands, and never raises."""
     servers = [_ServerFiles(executor, pod, ensemble.get_owner_group(pod).container) for pod in pods]
-    newer, counting = await asyncio.gather(
+    newer, probe_findings = await asyncio.gather(
         asyncio.gather(*(server.find_newer_jaas_file() for server in servers)),
-        asyncio.gather(*(server.has_counting_probe() for server in servers)),
+        check_liveness(executor, ensemble, pods),
     )
 
     name = f"{ensemble.namespace}/{ensemble.name}"
@@ -45,10 +38,7 @@ async def check_server_files(executor: PodExecutor | None, ensemble: Ensemble, p
             "A restarted member loads it, and cannot rejoin if the quorum's credentials have changed"
         )
         findings.append(Finding(FindingLevel.WARN, text, "Check that the old credentials are still in it", JAAS_CODE))
-    if any(counting):
-        text = f"{name}: the liveness probe counts followers, so the kubelet can kill the leader while one is away"
-        findings.append(Finding(FindingLevel.WARN, text, "Make it accept any reply to ruok or srvr", LIVENESS_CODE))
-    return findings
+    return findings + probe_findings
 
 
 async def find_changed_config_maps(
@@ -59,25 +49,8 @@ async def find_changed_config_maps(
     return await gather_by_key({uid: server.find_newer_config_maps() for uid, server in servers.items()})
 
 
-def _list_scripts(command: Sequence[str]) -> list[str]:
-    """Return the words that may name a script: the first of each argument, paths, and names that end in .sh.
-
-    A file that the probe writes is left out, because it may hold a reply to `mntr`.
-    """
-    candidates: list[str] = []
-    for argument in command:
-        for position, word in enumerate(re.findall(r"[\w./-]+", argument)):
-            if position == 0 or "/" in word or word.endswith(".sh"):
-                candidates.append(word)
-
-    written = re.findall(r">\s*([\w./-]+)", " ".join(command))
-    names = dict.fromkeys(candidates)
-    scripts = [name for name in names if name not in written and not _NOT_A_SCRIPT_PATTERN.fullmatch(name)]
-    return scripts[:MAX_SCRIPTS]
-
-
 class _ServerFiles:
-    """Reads one container. Only a path, a time or a matching word leaves it."""
+    """Reads one container. Only a path or a time leaves it."""
 
     def __init__(self, executor: PodExecutor | None, pod: Pod, container: str) -> None:
         self._executor = executor
@@ -108,12 +81,6 @@ class _ServerFiles:
         modified = (await self._run("stat", "-L", "-c", "%Y", path)).strip()
         loaded_by = compute_load_deadline(self._pod, self._spec)
         return modified.isdecimal() and loaded_by is not None and int(modified) > loaded_by
-
-    async def has_counting_probe(self) -> bool:
-        command = self._spec.liveness_command
-        search = ("sh", "-c", _SEARCH_SCRIPT, "zktui", FOLLOWER_COUNT_PATTERN)
-        matches = await asyncio.gather(*(self._run(*search, script) for script in _list_scripts(command)))
-        return any(matches) or re.search(FOLLOWER_COUNT_PATTERN, " ".join(command)) is not None
 
     async def _run(self, *command: str) -> str:
         if self._executor is None:

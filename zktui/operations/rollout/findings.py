@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.required_objects import RequiredObject, iter_required_objects
-from zktui.core.kube.unstructured import Unstructured
+from zktui.core.kube.unstructured import Unstructured, get_objects, get_strings, get_text
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.maintenance.gates.restart_checks import check_restart_facts, check_restarts, describe_restart_cost
@@ -14,7 +14,8 @@ from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.admission import NO_CHANGE, TemplateChange
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.dependencies import Restart
-from zktui.maintenance.snapshot.restart_facts import InspectionClients, read_restart_facts
+from zktui.maintenance.snapshot.liveness import LIVENESS_CODES, check_liveness_change, find_liveness_command
+from zktui.maintenance.snapshot.restart_facts import InspectionClients, can_inspect, read_restart_facts
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot
 from zktui.util.structs import replace
 
@@ -50,7 +51,42 @@ async def review_replacements(
     findings = await _review_restarts(
         clients, snapshot=cluster_snapshot, ensemble=ensemble, pods=replaced, change=TemplateChange(template, patch)
     )
+    probe_findings = await _review_probe_change(clients, snapshot, replaced, template)
+    if probe_findings is not None:
+        others = (finding for finding in findings if finding.code not in LIVENESS_CODES)
+        findings = (*probe_findings, *others)
     return tuple(_to_warning(finding) if finding.code in repairs else finding for finding in findings)
+
+
+async def _review_probe_change(
+    clients: RolloutClients, snapshot: RolloutSnapshot, replaced: Sequence[Pod], template: Unstructured | None
+) -> list[Finding] | None:
+    """Return the warnings about the old and the new liveness probe, or None if its command stays the same."""
+    ensemble = snapshot.ensemble
+    new_command = _find_new_liveness_command(snapshot, template)
+    changed = {pod.uid for pod in replaced if find_liveness_command(pod.spec, ensemble.container) != new_command}
+    if new_command is None or not changed:
+        return None
+
+    cluster = snapshot.cluster_snapshot
+    running = [pod for pod in cluster.get_member_pods(ensemble) if can_inspect(cluster.reports, pod)]
+    return await check_liveness_change(
+        clients.executor,
+        ensemble,
+        unchanged=[pod for pod in running if pod.uid not in changed],
+        changed=[pod for pod in running if pod.uid in changed],
+        new_command=new_command,
+    )
+
+
+def _find_new_liveness_command(snapshot: RolloutSnapshot, template: Unstructured | None) -> tuple[str, ...] | None:
+    name = snapshot.ensemble.container
+    if not template:
+        return find_liveness_command(snapshot.statefulset.template, name)
+    for container in (*get_objects(template, "spec", "containers"), *get_objects(template, "spec", "initContainers")):
+        if get_text(container, "name") == name:
+            return tuple(get_strings(container, "livenessProbe", "exec", "command"))
+    return None
 
 
 def _to_warning(finding: Finding) -> Finding:

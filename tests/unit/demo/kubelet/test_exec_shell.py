@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from tests.local_shell import LocalExecutor
+from zktui.core.inspection.probes import build_search_command
 from zktui.demo.kubelet import exec_shell
 from zktui.demo.kubelet.exec_commands import start_command
 
@@ -52,3 +54,13 @@ async def test_script_matches_real_programs(container, tmp_path: Path, script: s
 def test_unsupported_scripts_are_not_emulated(script: str) -> None:
     with pytest.raises(exec_shell.UnsupportedScriptError):
         exec_shell.parse_script(script)
+
+
+async def test_probe_script_is_searched_as_by_real_programs(container, tmp_path: Path) -> None:
+    (tmp_path / "live").write_text("# Mode\necho 'mntr' |\n nc localhost 2181 | grep zk_synced_followers\n")
+    argv = ["sh", "-c", f"true; {shlex.join(build_search_command('./live'))}"]
+    real = (await LocalExecutor(tmp_path).run(None, "", argv)).value
+    process = await start_command(container, argv)
+    stdout = b"".join([chunk async for chunk in process.stdout])
+    assert "synced_followers" in real.stdout
+    assert (stdout.decode(), await process.wait()) == (real.stdout, 0)

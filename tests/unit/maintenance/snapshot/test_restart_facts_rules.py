@@ -13,6 +13,7 @@ from zktui.core.kube.objects import Container, PodSpec
 from zktui.core.zookeeper.types import MemberDetail, MemberStorage, ServerMode
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.certificates import UNKNOWN_CODE
+from zktui.maintenance.snapshot.liveness import COUNTS_FOLLOWERS_CODE
 from zktui.maintenance.snapshot.restart_facts import (
     STORAGE_MAX_AGE,
     InspectionClients,
@@ -20,7 +21,6 @@ from zktui.maintenance.snapshot.restart_facts import (
     read_data_size,
     read_restart_facts,
 )
-from zktui.maintenance.snapshot.server_files import LIVENESS_CODE
 
 FULL, ROOMY = (replace(make_storage(free_mib), at=NOW) for free_mib in (1, 900))
 FAILURE = MemberStorage(NOW, error="timed out")
@@ -89,8 +89,10 @@ RISKY = ONE.members(spec=PodSpec((SERVER,)))
 
 @for_each(
     {
-        "certificate and probe are checked with exec": row(RISKY, has_exec=True, codes=[UNKNOWN_CODE, LIVENESS_CODE]),
-        "only the probe is checked without exec": row(RISKY, has_exec=False, codes=[LIVENESS_CODE]),
+        "certificate and probe are checked with exec": row(
+            RISKY, has_exec=True, codes=[UNKNOWN_CODE, COUNTS_FOLLOWERS_CODE]
+        ),
+        "only the probe is checked without exec": row(RISKY, has_exec=False, codes=[COUNTS_FOLLOWERS_CODE]),
         "unreachable member's probe is not checked": row(RISKY.down("zk-0"), has_exec=True, codes=[UNKNOWN_CODE]),
     }
 )

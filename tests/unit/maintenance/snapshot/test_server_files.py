@@ -52,9 +52,9 @@ async def test_jaas_file_that_is_newer_than_the_server_warns(tmp_path, source, d
         ("echo zk-live", "grep zk_learners", False),
         ("zk-live 2181", "echo ruok", False),
         ("{script}.missing", "", False),
-        ("echo mntr | nc localhost 2181 > {script} && grep -q zk_version {script}", "zk_synced_followers 2", False),
-        ("echo ruok | nc localhost 2181 | tee ./pipe", "", False),
-        ("echo mntr | nc localhost 2181 | grep -E 'leader|follower'", "", False),
+        ("printf mntr | nc localhost 2181 > {script} && grep -q zk_version {script}", "zk_synced_followers 2", False),
+        ("printf ruok | nc localhost 2181 | tee ./pipe", "", False),
+        ("printf mntr | nc localhost 2181 | grep -E 'leader|follower'", "", False),
     ],
 )
 async def test_liveness_probe_that_counts_followers_warns(tmp_path, monkeypatch, command, script, warns):

@@ -28,7 +28,7 @@ from zktui.operations.checks.inventory.log_discovery import (
 )
 from zktui.operations.checks.inventory.member_paths import MemberPaths, find_member_paths
 from zktui.operations.checks.inventory.model import CommandResults, ContainerInspection, Lookup, to_lookup
-from zktui.operations.checks.inventory.probes import build_print_command, find_script_path
+from zktui.operations.checks.inventory.probes import build_print_command, list_script_paths
 from zktui.operations.checks.inventory.run_as_user import find_server_process
 from zktui.util.structs import replace
 
@@ -113,12 +113,13 @@ class ContainerInspector:
 
 
 def _build_initial_commands(container: Unstructured) -> Commands:
-    scripts = {find_script_path(container, field) for field in ("startupProbe", "readinessProbe", "livenessProbe")}
+    fields = ("startupProbe", "readinessProbe", "livenessProbe")
+    scripts = {path for field in fields for path in list_script_paths(container, field)}
     return {
         "hostname": ("hostname",),
         "id": ("id",),
         "processes": PROCESSES_COMMAND,
-        **{f"probe {path}": build_print_command(path) for path in sorted(scripts) if path},
+        **{f"probe {path}": build_print_command(path) for path in sorted(scripts)},
     }
 
 

@@ -12,21 +12,19 @@ import shlex
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from zktui.core.advice import command_hints
+from zktui.core.inspection.probes import (
+    SERVING_ARGUMENT,
+    ProbeTarget,
+    accepts_serving_argument,
+)
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured, get_objects, get_strings, get_text
 from zktui.core.zookeeper.types import Ensemble
-from zktui.operations.checks.inventory.model import Inventory, Lookup, find_server_container
+from zktui.operations.checks.inventory.model import Inventory, find_server_container
 from zktui.operations.checks.inventory.peer_dns import list_peer_services
 from zktui.operations.checks.inventory.probe_results import find_probe_failure
-from zktui.operations.checks.inventory.probes import (
-    SERVING_ARGUMENT,
-    ContainerProbe,
-    ProbeTarget,
-    accepts_serving_argument,
-    find_script_path,
-    parse_probe,
-)
+from zktui.operations.checks.inventory.probes import ContainerProbe, find_script_path, list_script_paths, parse_probe
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult, changes_template
 from zktui.operations.checks.rules.discovery import build_publish_commands, list_ready_only_services
 from zktui.operations.checks.rules.exit_status import evaluate_last_exit
@@ -108,11 +106,12 @@ def _get_container_status(inventory: Inventory, pod: Pod) -> Unstructured | None
 
 def _get_probe(inventory: Inventory, pod: Pod, probe_field: str) -> ContainerProbe:
     container = find_server_container(inventory, pod) or {}
-    path = find_script_path(container, probe_field)
-    script = inventory.get_inspection(pod.name).get_output(f"probe {path}") if path else Lookup[str]()
-    probe = parse_probe(container, probe_field, {path: script.value} if script.value else {})
+    inspection = inventory.get_inspection(pod.name)
+    scripts = {path: inspection.get_output(f"probe {path}") for path in list_script_paths(container, probe_field)}
+    probe = parse_probe(container, probe_field, {path: text.value for path, text in scripts.items() if text.value})
+    is_unanswered = any(script.unanswered for script in scripts.values())
     # Only the script tells what a probe does, even one that has the name of the tutorial's.
-    return replace(probe, target=ProbeTarget.UNKNOWN, uses_echo=False) if script.unanswered else probe
+    return replace(probe, target=ProbeTarget.UNKNOWN, uses_echo=False) if is_unanswered else probe
 
 
 def _describe_probe(probe: ContainerProbe) -> str:
@@ -319,7 +318,7 @@ def _check_startup(inventory: Inventory) -> Check:
 
 
 def _check_echo_probes(inventory: Inventory, fields_to_fix: Sequence[str]) -> Check:
-    """Check that no probe uses `echo WORD | nc`, which can lose the reply. See `probes._ECHO_TO_NC_PATTERN`."""
+    """Check that no probe uses `echo WORD | nc`, which can lose the reply. See `core.inspection.probes`."""
 
     def evaluate(pod: Pod, _: Unstructured) -> CheckEvidence:
         probes = {probe_field: _get_probe(inventory, pod, probe_field) for probe_field in PROBE_FIELDS}

@@ -31,9 +31,10 @@ from tests.unit.operations.checks.builders import (
     with_command_result,
 )
 from tests.unit.operations.checks.rules.samples import PS_WITH_SHELL, TUTORIAL_PROBE_SCRIPT
+from zktui.core.inspection.probes import ProbeTarget
 from zktui.core.zookeeper.processes import parse_processes
 from zktui.operations.checks.inventory.model import Inventory, Lookup
-from zktui.operations.checks.inventory.probes import ProbeTarget, find_script_path, parse_probe
+from zktui.operations.checks.inventory.probes import find_script_path, parse_probe
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.process_failure import check_process_failure
 from zktui.util.text import format_rfc3339
