@@ -271,7 +271,7 @@ class MemberWatcher:
     async def _poll(self, state: _WatchState, ensemble: Ensemble, pod: Pod, member: _MemberSchedule) -> None:
         detail = member.detail_due <= self._clock.now()
         try:
-            report, reached = await self._members.poll_for_display(ensemble, pod, detail=detail)
+            report, reached, _ = await self._members.poll_for_display(ensemble, pod, detail=detail)
         except Exception as error:  # noqa: BLE001 - one unreadable reply must not affect the other members
             reason = report_handled_error(error, f"asking {pod.name}")
             report = MemberReport(pod.key, self._clock.now(), error=reason)

@@ -84,7 +84,7 @@ def test_report_is_dated_by_request_not_by_dial(
 
     dialer.addresses["zk-0"] = make_server(reply).address
     started = clock.now()
-    report, reached = poller.poll(Endpoint(2181), POD_KEY, 1.5, detail=False)
+    report, reached, _ = poller.poll(Endpoint(2181), POD_KEY, 1.5, detail=False)
     assert (report.mode, reached) == (ServerMode.LEADER, True)
     assert started + dialer.latency <= report.at <= request_times[0]
 
@@ -157,5 +157,5 @@ def test_lost_tunnel_leaves_member_unknown(
     dialer.latency = 0.1
     dialer.tunnel_error = "the API server closed the connection without a reply"
     dialer.addresses["zk-0"] = make_server(lambda _word, _sock: SRVR).address
-    report, reached = poller.poll(Endpoint(2181), POD_KEY, 1.5, detail=False)
+    report, reached, _ = poller.poll(Endpoint(2181), POD_KEY, 1.5, detail=False)
     assert (report.mode, report.error, reached) == (ServerMode.UNKNOWN, dialer.tunnel_error, False)

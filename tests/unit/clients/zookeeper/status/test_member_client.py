@@ -95,7 +95,7 @@ async def test_role_comes_from_mntr_when_srvr_is_disabled(
 ) -> None:
     replies = {b"srvr": make_disabled_reply("srvr"), b"mntr": load_reply("mntr-3.9.4-follower")}
     dialer.addresses["zk-0"] = make_server(reply_with(replies)).address
-    report, _ = await members.poll_for_display(make_ensemble(), make_pod("zk-0"), detail=False)
+    report, _, _ = await members.poll_for_display(make_ensemble(), make_pod("zk-0"), detail=False)
     assert (report.mode, report.source, report.version, report.zxid) == (ServerMode.FOLLOWER, "mntr", "3.9.4", None)
     dialer.addresses["zk-1"] = make_server(
         reply_with({b"srvr": make_disabled_reply("srvr"), b"mntr": make_disabled_reply("mntr")})
@@ -130,16 +130,16 @@ async def test_tunnel_failure_makes_member_unknown_not_unreachable(
     members: PodMemberClient, dialer: LoopbackDialer
 ) -> None:
     dialer.errors["zk-0"] = DialError("not permitted: create pods/portforward in default")
-    report, reached = await members.poll_for_display(make_ensemble(), make_pod("zk-0"))
+    report, reached, _ = await members.poll_for_display(make_ensemble(), make_pod("zk-0"))
     assert (report.mode, report.source, reached) == (ServerMode.UNKNOWN, "", False)
     assert report.error == "not permitted: create pods/portforward in default"
     timeout_error = DialError("the API server did not answer")
     timeout_error.__cause__ = TimeoutError()
     dialer.errors["zk-0"] = timeout_error
-    report, reached = await members.poll_for_display(make_ensemble(), make_pod("zk-0"))
+    report, reached, _ = await members.poll_for_display(make_ensemble(), make_pod("zk-0"))
     assert (report.mode, reached) == (ServerMode.UNKNOWN, False)
     dialer.errors["zk-0"] = DialError(errno.ECONNREFUSED, "connection refused")
-    report, reached = await members.poll_for_display(make_ensemble(), make_pod("zk-0"))
+    report, reached, _ = await members.poll_for_display(make_ensemble(), make_pod("zk-0"))
     assert (report.mode, reached) == (ServerMode.UNREACHABLE, True)
 
 

@@ -90,7 +90,7 @@ class FakeMember:
         return self.server.received.count(b"srvr")
 
     async def poll(self) -> MemberReport:
-        report, reached = await self.members.poll_for_display(ENSEMBLE, POD, detail=False)
+        report, reached, _ = await self.members.poll_for_display(ENSEMBLE, POD, detail=False)
         assert reached
         return report
 
