@@ -10,7 +10,7 @@ from msgspec import Struct, field
 
 from zktui.core.logs.events import EventGrouper, infer_event_level, infer_level, is_frame
 from zktui.core.logs.log_buffer import LogLine
-from zktui.core.logs.parser import LEVEL_RANKS, LogLevel
+from zktui.core.logs.parser import LEVEL_RANKS, LogLevel, expand_json
 from zktui.core.logs.polls import PollTraceFinder, is_bookkeeping, is_poll
 from zktui.core.zookeeper.own_sessions import mentions_own_session
 from zktui.logs.markers import get_marker_run_id, split_marker
@@ -44,7 +44,7 @@ class LogFilter(Struct, frozen=True):
             return False
         if line.marker:
             return self._matches_marker(line)
-        if self.query and not self.query.matches(line.text, line.pod):
+        if self.query and not self.query.matches(expand_json(line.text), line.pod):
             return False
         if self.level and LEVEL_RANKS[infer_level(line.text)] < LEVEL_RANKS[self.level]:
             return False
@@ -54,6 +54,7 @@ class LogFilter(Struct, frozen=True):
         """Return whether the line is hidden as a poll. A query still finds the start and end of a client's session."""
         if self.show_polls or not is_poll(text):
             return False
+        text = expand_json(text)
         if is_bookkeeping(text) and self.query.find_spans(text):
             return mentions_own_session(text)
         return True
@@ -82,7 +83,7 @@ class LogFilter(Struct, frozen=True):
             return self.matches_line(first)
         if self.level and LEVEL_RANKS[infer_event_level(event)] < LEVEL_RANKS[self.level]:
             return False
-        if self.query and not self.query.matches("\n".join(line.text for line in event), first.pod):
+        if self.query and not self.query.matches("\n".join(expand_json(line.text) for line in event), first.pod):
             return False
         return not self.hides_poll(first.text)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 
+from zktui.core.logs.parser import expand_json
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.query import SearchQuery
 
@@ -62,4 +63,5 @@ class LogSearch:
 
     def _search_range(self, start: int, stop: int) -> list[int]:
         matches = self.query.matches
-        return [number for number, line in self._buffer.iter_lines(start, stop) if matches(line.text, line.pod)]
+        lines = self._buffer.iter_lines(start, stop)
+        return [number for number, line in lines if matches(expand_json(line.text), line.pod)]

@@ -12,6 +12,8 @@ from typing import cast
 
 from msgspec import Struct
 
+from zktui.core.logs.json_fields import fill_arguments, format_trace
+
 
 class LogLevel(enum.StrEnum):
     """The level of a log event. NONE is for a line without a level, such as a line of a stack trace."""
@@ -114,6 +116,18 @@ def parse_log_line(text: str) -> ParsedLine:
     return ParsedLine(_LEVELS_BY_NAME[level_match[1]] if level_match else LogLevel.NONE, text)
 
 
+def expand_json(text: str) -> str:
+    """Return the text in which to search for a line's words.
+
+    If a JSON line holds its arguments or its exception in parts, the assembled message is put on a line before it.
+    """
+    if text[:1] != "{":
+        return text
+    has_parts = '"arguments"' in text or '"thrown"' in text or '"stepArray"' in text
+    parsed = _parse_json(text) if has_parts else None
+    return text if parsed is None else f"{parsed.message}\n{text}"
+
+
 def strip_colors(text: str) -> str:
     """Remove ANSI color codes. Any other escape sequence stays, so that `sanitize` makes it visible."""
     return _ANSI_COLOR_PATTERN.sub("", text)
@@ -147,14 +161,21 @@ def _parse_generic(match: re.Match[str]) -> ParsedLine:
     return ParsedLine(level, body[:index], f"{thread}:{class_name}" if thread else class_name)
 
 
-# -- JSON lines: Logstash's encoder, log4j 2's layouts, ECS, and any other format with a level
+# -- JSON lines: Logstash's encoder, log4j 2's layouts, logback's, ECS, and any other format with a level
 
 _LEVEL_ALIASES = {"WARNING": "WARN", "ERR": "ERROR", "SEVERE": "ERROR", "CRITICAL": "FATAL", "NOTICE": "INFO"}
 _LEVEL_FIELDS = ("level", "severity", "log.level", "loglevel", "levelname", "lvl")
 _MESSAGE_FIELDS = ("message", "msg", "text", "log")
 _LOGGER_FIELDS = ("logger_name", "loggername", "logger", "log.logger", "class")
 _THREAD_FIELDS = ("thread_name", "threadname", "thread", "process.thread.name")
-_TRACE_FIELDS = ("stack_trace", "error.stack_trace", "exception", "stacktrace", "thrown.extendedstacktrace")
+_TRACE_FIELDS = (
+    "stack_trace",
+    "error.stack_trace",
+    "exception",
+    "stacktrace",
+    "thrown.extendedstacktrace",
+    "exception.stacktrace",
+)
 _MAX_JSON_CHARS = 1_000_000
 """A longer line is not parsed as JSON."""
 _MAX_JSON_DEPTH = 3
@@ -165,20 +186,21 @@ def _parse_json(text: str) -> ParsedLine | None:
     if len(text) > _MAX_JSON_CHARS:
         return None
     try:
-        document = cast("object", json.loads(text))
+        document = cast("dict[str, object]", json.loads(text))
     except (ValueError, RecursionError):
         return None
 
     fields = dict[str, str]()
     _flatten(document, prefix="", fields=fields, depth=_MAX_JSON_DEPTH)
     level = _find_json_level(fields)
-    message = _get_first_field(fields, _MESSAGE_FIELDS)
+    template = _get_first_field(fields, _MESSAGE_FIELDS)
+    message = fields.get("formattedmessage") or fill_arguments(template, document.get("arguments"))
     if not message and level is LogLevel.NONE:
         return None
 
-    trace = _get_first_field(fields, _TRACE_FIELDS)
+    trace = _get_first_field(fields, _TRACE_FIELDS) or format_trace(document)
     exception = trace.partition("\n")[0]
-    full_message = message if exception in message else f"{message}: {exception}"
+    full_message = message if exception in message else ": ".join(filter(None, (message, exception)))
     thread = _get_first_field(fields, _THREAD_FIELDS)
     logger = _get_first_field(fields, _LOGGER_FIELDS)
     source = ":".join(filter(None, (thread, logger)))

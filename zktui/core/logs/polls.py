@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from zktui.core.logs.events import continues_trace, is_trace_line, starts_trace
 from zktui.core.logs.log_buffer import LogLine
-from zktui.core.logs.parser import parse_log_line
+from zktui.core.logs.parser import expand_json, parse_log_line
 from zktui.core.zookeeper.own_sessions import mentions_own_session
 
 _NO_SESSION_TEXT = "(no session established for client)"
@@ -32,6 +32,8 @@ def is_poll(text: str) -> bool:
     "Processing srvr command from /10.2.0.7:51788"). ZooKeeper 3.4 also logs the opening and closing of each query's
     connection. Hiding those loses no client address, because a client's session line includes it.
     """
+    if text[:1] == "{":  # saves a call for each line of the other layouts
+        text = expand_json(text)
     if " command" in text or "running stat" in text:
         if " command from /" in text:
             return "Processing " in text

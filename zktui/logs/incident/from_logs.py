@@ -13,6 +13,7 @@ from operator import attrgetter
 from msgspec import Struct
 
 from zktui.core.logs.log_buffer import LogLine
+from zktui.core.logs.parser import expand_json
 from zktui.core.zookeeper.own_sessions import mentions_own_session
 from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent
 from zktui.util.text import format_count, format_duration, join_names, parse_timestamp
@@ -156,10 +157,10 @@ class _OpenEvent:
     first_lines: list[LogLine] = field(default_factory=list[LogLine])
     last_line: LogLine | None = None
 
-    def add(self, line: LogLine, timestamp: float) -> None:
+    def add(self, line: LogLine, text: str, timestamp: float) -> None:
         self.last_seen_at = timestamp
         self.count += 1
-        match = self.signature.value_pattern.search(line.text) if self.signature.value_pattern is not None else None
+        match = self.signature.value_pattern.search(text) if self.signature.value_pattern is not None else None
         if match is not None and len(self.values) < 10_000:
             self.values.append(match[1].strip())
         if len(self.first_lines) < MAX_EVIDENCE_LINES - 1:
@@ -193,10 +194,11 @@ class IncidentScanner:
 
     def feed(self, lines: Iterable[LogLine]) -> None:
         for line in lines:
-            if line.marker or (signature := match_signature(line.text)) is None:
+            text = expand_json(line.text)
+            if line.marker or (signature := match_signature(text)) is None:
                 continue
             timestamp = parse_timestamp(line.stamp)
-            if timestamp is None or mentions_own_session(line.text):
+            if timestamp is None or mentions_own_session(text):
                 continue
 
             key = (line.uid, signature.kind)
@@ -206,7 +208,7 @@ class IncidentScanner:
                     self._closed.append(open_event.to_event())
                 open_event = _OpenEvent(signature, started_at=timestamp, last_seen_at=timestamp, member=line.pod)
                 self._open[key] = open_event
-            open_event.add(line, timestamp)
+            open_event.add(line, text, timestamp)
 
     def list_events(self) -> list[IncidentEvent]:
         ongoing = (open_event.to_event() for open_event in self._open.values())

@@ -14,7 +14,7 @@ from typing import cast
 
 from zktui.core.interfaces import Clock, LogBatch, LogSource, MemberClient
 from zktui.core.kube.objects import Pod
-from zktui.core.logs.parser import is_server_info
+from zktui.core.logs.parser import expand_json, is_server_info
 from zktui.core.zookeeper.own_sessions import get_abandoned_sessions, is_own_session, list_unconfirmed_sessions
 from zktui.core.zookeeper.types import Ensemble, MemberReport
 from zktui.maintenance.engine.expiry_ledger import ExpiryLedger, ExpirySource, ServerRecord
@@ -199,7 +199,7 @@ class SessionCounter:
         stream = cast("AsyncGenerator[LogBatch]", logs.follow(server.pod.key, container, tail=LOG_TAIL_LINES))
         async with aclosing(stream):
             async for batch in stream:
-                self._has_local_sessions |= any(_LOCAL_SESSIONS_LINE in line.text for line in batch.lines)
+                self._has_local_sessions |= any(_LOCAL_SESSIONS_LINE in expand_json(line.text) for line in batch.lines)
                 expired = self._count_logged_expiries(batch)
                 if expired or (server.source is None and any(is_server_info(line.text) for line in batch.lines)):
                     self.ledger.record_log(server, expired, self._clock.now())
@@ -208,7 +208,7 @@ class SessionCounter:
         """Count the lines about other clients' sessions that have expired since the count began."""
         expired = 0
         for line in batch.lines:
-            match = _EXPIRY_PATTERN.search(line.text)
+            match = _EXPIRY_PATTERN.search(expand_json(line.text))
             if match is None:
                 continue
             logged_at = parse_timestamp(line.stamp) or 0.0

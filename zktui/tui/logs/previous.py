@@ -12,7 +12,7 @@ from textual.screen import Screen
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.logs.log_buffer import LogLine
-from zktui.core.logs.parser import LogLevel
+from zktui.core.logs.parser import LogLevel, expand_json, parse_log_line
 from zktui.logs.history import LogHistoryReader
 from zktui.logs.markers import make_marker
 from zktui.logs.stream import TAIL_LINES
@@ -106,7 +106,14 @@ class PreviousLogPane(LogPane):
 
 
 def _redact(line: LogLine) -> LogLine:
-    return replace(line, text=redact_secrets(line.text))
+    text = redact_secrets(line.text)
+    if expand_json(line.text) != line.text:
+        # A secret among the arguments can only be recognized in the assembled message.
+        parsed = parse_log_line(line.text)
+        message = redact_secrets(parsed.message)
+        if message != parsed.message:
+            text = f"{parsed.level} {message}"
+    return replace(line, text=text)
 
 
 class PreviousLogScreen(ErrorBoundaryMixin, Screen[bool]):

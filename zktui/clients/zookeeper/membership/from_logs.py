@@ -15,6 +15,7 @@ from zktui.clients.zookeeper.admin.server_id import UNKNOWN_IDENTITY, ServerIden
 from zktui.core.diagnosis.log_tail import read_log_tail
 from zktui.core.interfaces import LogBatch, LogSource
 from zktui.core.kube.objects import PodKey
+from zktui.core.logs.parser import expand_json
 from zktui.core.zookeeper.types import ServerMode
 
 if TYPE_CHECKING:
@@ -93,7 +94,7 @@ async def read_role(logs: LogSource, pod: PodKey, container: str) -> LoggedRole:
 
 def _find_last_mode(batch: LogBatch) -> ServerMode | None:
     for line in reversed(batch.lines):
-        if not line.marker and (match := _ROLE_PATTERN.search(line.text)):
+        if not line.marker and (match := _ROLE_PATTERN.search(expand_json(line.text))):
             role = match[1] or match[2]
             return _MODES_BY_ROLE[role.lower()]
     return None

@@ -119,9 +119,9 @@ async def _read_log(logs: LogSource, pod: Pod, container: str, old: Feed) -> Fee
 
 
 def _convert_line(line: LogLine) -> Entry:
-    parsed = parse_log_line(line.text[:MAX_LINE_LENGTH])
+    parsed = parse_log_line(line.text)
     tone = LEVEL_TONES.get(parsed.level, Tone.DIM)
-    return Entry(parse_timestamp(line.stamp), parsed.level.value, parsed.message, tone)
+    return Entry(parse_timestamp(line.stamp), parsed.level.value, parsed.message[:MAX_LINE_LENGTH], tone)
 
 
 def build_rows(activity: PodActivity | None, since: float, width: int, height: int, names: ShortNames) -> list[PageRow]:
