@@ -13,6 +13,7 @@ from typing import TypeVar
 
 from zktui.core.diagnosis.exits import find_probe_kill
 from zktui.core.diagnosis.facts import Lookup
+from zktui.core.diagnosis.log_digest import DigestCache
 from zktui.core.diagnosis.log_quotes import QuoteReader
 from zktui.core.diagnosis.suspects import Suspect
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, Rejection, Success
@@ -46,6 +47,7 @@ class LookupReader:
         self._clock = clock
         self._objects = objects
         self._cluster = cluster
+        self._digests = DigestCache()
         self._forbidden: set[str] = set()
         """The namespaces in which listing Events is forbidden, so that the request is not repeated."""
 
@@ -72,7 +74,15 @@ class LookupReader:
         pod = member.pod
         last_exit = pod.get_last_exit(pod.get_log_container(server))
         was_killed = last_exit is not None and find_probe_kill(last_exit, events) is not None
-        reader = QuoteReader(self._logs, pod, server, self._clock.timestamp(), was_killed=was_killed)
+        reader = QuoteReader(
+            self._logs,
+            pod,
+            server,
+            self._clock.timestamp(),
+            was_killed=was_killed,
+            deadline=asyncio.get_running_loop().time() + LOOKUP_TIMEOUT,
+            digests=self._digests,
+        )
         if member.is_down:
             return await reader.read_quote(is_electing=member.role is ServerMode.LOOKING)
         return await reader.read_previous_quote()

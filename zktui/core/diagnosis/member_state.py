@@ -165,8 +165,12 @@ def format_inspect_command(down: DownMember, facts: Facts) -> str:
         return format_kubectl("describe", ensemble.owner_names[0], namespace=ensemble.namespace)
     if down.state is DownState.NODE_DOWN:
         return format_kubectl("describe", "node", facts.find_dead_node(pod) or pod.node)
-    if down.state in (DownState.STARTING, DownState.UNRESPONSIVE, DownState.CRASHED, DownState.NO_LEADER):
-        return format_log_command(pod, ensemble.get_log_container(pod))
+
+    container = ensemble.get_log_container(pod)
+    if down.state is DownState.NO_LEADER:  # Its last lines are about the clients that it turns away.
+        return format_kubectl("logs", pod.name, "-c", container, "--since=2m", namespace=pod.namespace)
+    if down.state in (DownState.STARTING, DownState.UNRESPONSIVE, DownState.CRASHED):
+        return format_log_command(pod, container)
     return format_describe_command(pod)
 
 

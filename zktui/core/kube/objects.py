@@ -289,6 +289,7 @@ class Pod(Struct, frozen=True):
     """The containers of any kind that are waiting."""
     restart_counts: tuple[tuple[str, int], ...] = ()
     """The name and the restart count of each container, including sidecars."""
+    unready_since: float | None = None
 
     @property
     def has_log(self) -> bool:

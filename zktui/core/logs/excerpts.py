@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from itertools import dropwhile, pairwise
 
 from msgspec import Struct
 
 from zktui.core.logs.events import (
+    MAX_EVENT_LINES,
     EventGrouper,
     continues_trace,
     is_frame,
+    is_trace_line,
     is_unlogged_error,
     starts_event,
     starts_trace,
@@ -63,27 +65,67 @@ class Excerpt(Struct, frozen=True):
         return any(map(pattern.search, self.texts))
 
 
+class ExcerptStream:
+    """Builds the excerpts of a log that arrives in parts, which may end within an event."""
+
+    def __init__(self, *, is_cut: bool = False) -> None:
+        """`is_cut` says that the first lines may be the rest of an event."""
+        self._is_cut = is_cut
+        self._is_in_key = False
+        self._pending: list[LogLine] = []
+
+    @property
+    def position(self) -> float:
+        """The time of the first line that is held back, or 0 if that is unknown."""
+        if not self._pending:
+            return 0.0
+        return parse_timestamp(self._pending[0].stamp) or 0.0
+
+    def feed(self, lines: Sequence[LogLine]) -> list[Excerpt]:
+        """Return the excerpts of the events that are now complete."""
+        pending = [*self._pending, *self._drop_private_keys(lines)]
+        if self._is_cut:
+            # The rest of an event whose message was cut off would look like an uncaught exception.
+            pending = list(dropwhile(lambda line: is_trace_line(line.text), pending))
+            self._is_cut = not pending
+        start = _find_last_event(pending)
+        self._pending = pending[start:]
+        return _build_excerpts(pending[:start])
+
+    def finish(self) -> list[Excerpt]:
+        return _build_excerpts(self._pending)
+
+    def _drop_private_keys(self, lines: Sequence[LogLine]) -> Iterator[LogLine]:
+        """Leave out the body of each PEM key, whose lines cannot be recognized one by one."""
+        for line in lines:
+            if not self._is_in_key:
+                yield line
+            if "PRIVATE KEY-----" in line.text:
+                self._is_in_key = "-----END" not in line.text
+
+
 def list_excerpts(lines: Sequence[LogLine]) -> list[Excerpt]:
     """Return an excerpt for each event, except for polls and announcements of the exit."""
+    stream = ExcerptStream()
+    return [*stream.feed(lines), *stream.finish()]
+
+
+def _find_last_event(lines: Sequence[LogLine]) -> int:
+    """Return the index of the last line with a header. Output without headers is held back only up to a limit."""
+    earliest = max(0, len(lines) - MAX_EVENT_LINES)
+    indexes = reversed(range(earliest, len(lines)))
+    return next((index for index in indexes if starts_event(lines[index].text)), earliest)
+
+
+def _build_excerpts(lines: Sequence[LogLine]) -> list[Excerpt]:
     excerpts: list[Excerpt] = []
-    quotable = list(_drop_private_keys(drop_polls(lines)))
-    for event in _iter_events(quotable):
+    for event in _iter_events(drop_polls(lines)):
         excerpt = _build_excerpt(event)
         # ZooKeeper prints a fatal message once more on standard error.
         is_echo = not excerpt.is_logged and bool(excerpts) and excerpt.texts == excerpts[-1].texts[:1]
         if excerpt.texts and not is_echo:
             excerpts.append(excerpt)
     return excerpts
-
-
-def _drop_private_keys(lines: Sequence[LogLine]) -> Iterator[LogLine]:
-    """Leave out the body of each PEM key, whose lines cannot be recognized one by one."""
-    is_in_key = False
-    for line in lines:
-        if not is_in_key:
-            yield line
-        if "PRIVATE KEY-----" in line.text:
-            is_in_key = "-----END" not in line.text
 
 
 def _iter_events(lines: Sequence[LogLine]) -> Iterator[list[LogLine]]:
@@ -121,7 +163,8 @@ def _build_excerpt(event: Sequence[LogLine]) -> Excerpt:
     texts = [text[:MAX_TEXT_CHARS] for text in (parsed.message, *rest) if not is_frame(text)]
 
     if is_logged:
-        level = LogLevel.ERROR if any("OutOfMemoryError:" in text for text in texts[1:]) else parsed.level
+        is_out_of_memory = any("OutOfMemoryError:" in text for text in (parsed.trace, *texts[1:]))
+        level = LogLevel.ERROR if is_out_of_memory else parsed.level
     else:
         level = LogLevel.ERROR if any(map(is_unlogged_error, texts)) else LogLevel.NONE
 
@@ -134,7 +177,7 @@ def _build_excerpt(event: Sequence[LogLine]) -> Excerpt:
         texts=tuple(text for text in texts if not _EXIT_PATTERN.match(text)),
         level=level,
         timestamp=parse_timestamp(head.stamp) or 0.0,
-        has_exception=bool(exceptions) or any(map(is_frame, rest)),
+        has_exception=bool(exceptions or parsed.trace) or any(map(is_frame, rest)),
         is_logged=is_logged,
     )
 

@@ -26,20 +26,28 @@ _RECOVERY_PATTERN = re.compile(
 _SIDE_EFFECT_PATTERN = re.compile(
     r"ZooKeeperServer not running|[Cc]lose of session 0x|Unable to read additional data from client"
     r"|Interrupted while waiting for message|Interrupting SendWorker|Send worker leaving|Connection broken for id"
-    r"|PeerState set to|Restarting Leader Election|GOODBYE|CancelledKeyException"
+    r"|PeerState set to|Restarting Leader Election|GOODBYE|CancelledKeyException|IOException: ZK down"
 )
 """Matches the warnings that any election or outage causes, whatever its reason."""
 
 
+def is_recovery(excerpt: Excerpt) -> bool:
+    return excerpt.matches(_RECOVERY_PATTERN)
+
+
+def is_side_effect(excerpt: Excerpt) -> bool:
+    return excerpt.matches(_SIDE_EFFECT_PATTERN)
+
+
 def list_since_recovery(excerpts: Sequence[Excerpt]) -> Sequence[Excerpt]:
     """Return the excerpts since the server last started or served."""
-    starts = [index for index, excerpt in enumerate(excerpts) if excerpt.matches(_RECOVERY_PATTERN)]
+    starts = [index for index, excerpt in enumerate(excerpts) if is_recovery(excerpt)]
     return excerpts[max(starts, default=0) :]
 
 
 def select_quote(excerpts: Sequence[Excerpt]) -> LogQuote | None:
     """Return the quote for a log that ends with these excerpts, or None if there is nothing to quote."""
-    current = [excerpt for excerpt in list_since_recovery(excerpts) if not excerpt.matches(_SIDE_EFFECT_PATTERN)]
+    current = [excerpt for excerpt in list_since_recovery(excerpts) if not is_side_effect(excerpt)]
     if not current:
         return None
 

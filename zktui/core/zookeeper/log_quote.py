@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
-from zktui.util.text import format_datetime
+from zktui.util.text import format_age, format_datetime
 
 _PACKAGE_PATTERN = re.compile(r"(?<![\w.])(?:[a-z]\w*\.)+(?=[A-Z][\w$]*(?:Exception|Error)\b)")
 
@@ -37,7 +37,9 @@ class LogQuote(Struct, frozen=True):
     is_previous: bool = False
     """Whether the container has been restarted since."""
     is_old: bool = False
-    """Whether the lines were written long before the failure, so that the label gives their time."""
+    """Whether the lines were written long before the failure, so that the label gives their age or their time."""
+    failed_at: float | None = None
+    """When the failure began, if that is known. An age counts up to this time, so that the label never changes."""
 
     @property
     def label(self) -> str:
@@ -47,7 +49,12 @@ class LogQuote(Struct, frozen=True):
             label = f"{self.kind} in its previous log"
         else:
             label = f"{self.kind} in its log"
-        return f"{label} (from {format_datetime(self.timestamp)})" if self.is_old else label
+
+        if not self.is_old:
+            return label
+        if self.failed_at is None:
+            return f"{label} (from {format_datetime(self.timestamp)})"
+        return f"{label} ({format_age(self.failed_at - self.timestamp)} before the failure)"
 
     @property
     def short_lines(self) -> tuple[str, ...]:

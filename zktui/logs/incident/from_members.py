@@ -45,12 +45,13 @@ async def examine_member(sources: IncidentSources, ensemble: Ensemble, pod: Pod,
     """Return what is found in time. This needs no permission beyond the logs, so a failed query is no error."""
     findings = MemberFindings(pod.name, is_down=not pod.ready)
     with suppress(TimeoutError):
-        async with asyncio.timeout(MEMBER_TIMEOUT):
+        async with asyncio.timeout(MEMBER_TIMEOUT) as timeout:
             role = await _poll(sources, ensemble, pod, findings)
             if role is ServerMode.LEADER:
                 findings.elected_at = await _read_election_time(sources, ensemble, pod)
 
-            reader = QuoteReader(sources.logs, pod, ensemble.get_owner_group(pod).container, sources.clock.timestamp())
+            container = ensemble.get_owner_group(pod).container
+            reader = QuoteReader(sources.logs, pod, container, sources.clock.timestamp(), deadline=timeout.when())
             if findings.is_down and pod.has_log and not pod.is_terminating:
                 findings.quote = await reader.read_quote(is_electing=role is ServerMode.LOOKING)
             if findings.quote is None and reader.has_exited_since(since):

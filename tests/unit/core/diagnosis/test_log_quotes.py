@@ -6,7 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import FakeLogs
-from zktui.core.diagnosis.log_quotes import TAIL_LINES, QuoteReader
+from zktui.core.diagnosis.log_digest import TAIL_LINES
+from zktui.core.diagnosis.log_quotes import QuoteReader
 from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import ContainerExit, InitContainer, Pod
 from zktui.core.logs.log_buffer import LogLine
@@ -98,3 +99,53 @@ async def test_exception_whose_message_is_before_the_tail_is_no_error():
     logs = FakeLogs()
     logs.history[EXITED.uid] = [LogLine(EXITED.name, EXITED.uid, "", text) for text in texts]
     assert (await read_quote(EXITED, logs)).lines == ("INFO Working",)
+
+
+SERVING = "INFO Peer state changed: following - broadcast"
+
+
+@pytest.mark.parametrize("pod", [EXITED, running_for(2)], ids=["in back-off", "restarted"])
+@pytest.mark.parametrize(
+    ("code", "reason", "was_killed"), [(137, "Error", False), (143, "", False), (1, "OOMKilled", False), (0, "", True)]
+)
+@pytest.mark.parametrize(
+    ("log", "is_quoted"),
+    [
+        pytest.param({20: SERVING}, False, id="ordinary lines"),
+        pytest.param({20: f"{SERVING}\njava.lang.OutOfMemoryError: Java heap space"}, True, id="error"),
+        pytest.param({50: NO_PEER}, True, id="current warning"),
+        pytest.param({500: NO_PEER}, False, id="old warning"),
+    ],
+)
+async def test_killed_server_is_quoted_only_for_a_failure(pod, code, reason, was_killed, log, is_quoted):
+    logs = ContainerLogs(log if pod is EXITED else {}, log)
+    pod = replace(pod, restarts=1, exits=(ContainerExit("zk", code, finished_at=NOW - 10, reason=reason),))
+    quote = await QuoteReader(logs, pod, "zk", NOW, was_killed=was_killed).read_quote(is_electing=False)
+    assert (quote is not None) is is_quoted
+
+
+@pytest.mark.parametrize("ended", [ContainerExit("zk", 1), ContainerExit("zk", 139), ContainerExit("sidecar", 137)])
+async def test_last_lines_of_a_server_that_was_not_killed_are_quoted(ended):
+    assert await read_quote(replace(EXITED, exits=(ended,)), ContainerLogs({20: SERVING})) is not None
+
+
+@pytest.mark.parametrize(("line", "is_quoted"), [(SERVING, False), ("INFO Waiting for DNS", True)])
+async def test_only_a_hung_start_is_quoted_between_two_kills(line, is_quoted):
+    pod = running_for(50, restarts=1, exits=(ContainerExit("zk", 143, finished_at=NOW - 60),))
+    assert (await read_quote(pod, ContainerLogs({45: line})) is not None) is is_quoted
+
+
+@pytest.mark.parametrize(
+    "pod",
+    [
+        pytest.param(replace(EXITED, exits=(ContainerExit("zk", 137, finished_at=NOW - 100),)), id="exit"),
+        pytest.param(running_for(9000, unready_since=NOW - 100), id="loss of readiness"),
+        pytest.param(running_for(9000, ready=True), id="election"),
+    ],
+)
+@pytest.mark.parametrize(("age", "suffix"), [(110, ""), (400, " (5m before the failure)")])
+@pytest.mark.parametrize("now", [NOW, NOW + 5000])
+async def test_age_counts_up_to_the_start_of_the_problem(pod, age, suffix, now):
+    logs = ContainerLogs({age: "ERROR Broken", 100: LOOKING})
+    quote = await QuoteReader(logs, pod, "zk", now).read_quote(is_electing=pod.ready)
+    assert quote.label == f"last error in its log{suffix}"

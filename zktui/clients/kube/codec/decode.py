@@ -63,6 +63,7 @@ def decode_pod(item: structs.Pod) -> Pod:
     labels = meta.labels or NO_LABELS
     spec = decode_pod_spec(item.spec, labels, meta.name)
     ready = find_true_condition(status.conditions, "Ready")
+    unready = next((c for c in status.conditions or () if c.type == "Ready" and c is not ready), None)
     target = find_true_condition(status.conditions, "DisruptionTarget")
     reason, message = summarize_status(item)
     grace = meta.deletion_grace_period_seconds or 0
@@ -82,6 +83,7 @@ def decode_pod(item: structs.Pod) -> Pod:
         phase=status.phase or "Unknown",
         ready=ready is not None,
         ready_since=parse_timestamp(ready.last_transition_time) if ready is not None else None,
+        unready_since=parse_timestamp(unready.last_transition_time) if unready is not None else None,
         containers_ready=sum(container.ready for container in statuses),
         restarts=sum(container.restart_count for container in statuses),
         start_times=decode_start_times(long_running),
