@@ -1,15 +1,13 @@
 """What only a real container runtime shows about the data directories: an image's VOLUME, space and write access."""
 
 import json
-import shutil
 
 import pytest
 
 from tests.e2e.images import IMAGE_VOLUME, VOLUME_IMAGE
-from tests.e2e.volumes import make_volume
+from tests.e2e.own_namespace import own_namespace
 from tests.scenarios.cluster import wait_for
 from tests.scenarios.extra_ensembles import EXIT_NO_GO, run_kubectl
-from tests.scenarios.waits import wait_for_member_names
 
 NAMESPACE = "storage"
 
@@ -17,24 +15,8 @@ NAMESPACE = "storage"
 @pytest.fixture
 def deploy(live_cluster, short_tmp_path):
     """Return a function that deploys members in a namespace of their own, and returns the node of the first."""
-    disks = live_cluster.backend.folder / "disks"
-    volumes = [make_volume(disks, NAMESPACE, f"datadir-zk-{n}") for n in range(3)]
-    path = short_tmp_path / "volumes.json"
-    path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": volumes}))
-    run_kubectl(live_cluster, "create", "namespace", NAMESPACE)
-    run_kubectl(live_cluster, "apply", "-f", str(path))
-
-    def deploy_members(count, *options):
-        result = live_cluster.zktui("-n", NAMESPACE, "deploy", "--members", str(count), "--yes", *options)
-        assert result.code == 0, result
-        if count > 1:
-            wait_for_member_names(live_cluster, NAMESPACE)
-        return run_kubectl(live_cluster, "-n", NAMESPACE, "get", "pod", "zk-0", "-o", "jsonpath={.spec.nodeName}")
-
-    yield deploy_members
-    run_kubectl(live_cluster, "delete", "namespace", NAMESPACE, "--grace-period=1")
-    run_kubectl(live_cluster, "delete", "-f", str(path))
-    shutil.rmtree(disks / NAMESPACE)  # The runtime leaves a mount point there that only root can write to.
+    with own_namespace(live_cluster, NAMESPACE, short_tmp_path) as deploy_members:
+        yield deploy_members
 
 
 def list_stops(cluster, node):

@@ -36,6 +36,7 @@ def test_status_lists_every_member_with_role(cluster: ScenarioCluster) -> None:
     assert (budget["currentHealthy"], budget["desiredHealthy"], budget["expectedPods"]) == (3, 2, 3)
     assert [n["name"] for n in document["nodes"]] == ["node-1", "node-2", "node-3", "node-4"]
     assert document["stale"] == []
+    assert ensemble["problems"] == []
 
 
 def test_status_agrees_with_kubectl(cluster: ScenarioCluster) -> None:

@@ -7,16 +7,18 @@ import pytest
 from tests.ui.fakes import FOLLOWER, LEADER, UNREACHABLE, FakeWorld, add_ensemble, make_node
 from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
+from zktui.core.diagnosis.diagnose import diagnose_all
+from zktui.core.diagnosis.facts import Activity, Maintenance
 from zktui.core.interfaces.deltas import ConfigUpdate, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleConfig, Server, VoterView
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.ensemble.alerts import API_SOURCES, MINOR_ALERT_DELAY, Alert, RunActivity, find_worst_alert
+from zktui.tui.ensemble.alerts import API_SOURCES, MINOR_ALERT_DELAY, DatedAlert, RunActivity, date_alerts, iter_alerts
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.ensemble.health_bar import HealthLine
 from zktui.tui.ensemble.picker import EnsemblesScreen
-from zktui.tui.support.first_seen import FirstSeenTracker
+from zktui.tui.support.first_seen import DISCOVERY_SECONDS, FirstSeenTracker
 
 pytestmark = pytest.mark.usefixtures("utc_timezone")
 
@@ -33,17 +35,19 @@ class AlertReader:
         self.activity = RunActivity()
         self.describe()
 
-    def find_alert(self) -> tuple[Alert, str] | None:
+    def find_alert(self) -> DatedAlert | None:
         view = self.world.store.rebuild_view()
-        self.onsets.update(view)
-        return find_worst_alert(view, view.ensembles[0], self.activity, self.onsets)
+        diagnosis = diagnose_all(view, activity=self.activity.combine())
+        self.onsets.update(view, diagnosis)
+        alerts = iter_alerts(view, view.ensembles[0], self.activity, diagnosis)
+        return next(iter(date_alerts(alerts, view, self.onsets)), None)
 
     def describe(self) -> tuple[str, ...]:
         """Return the alert's message, start time and key, or () if there is none."""
         worst = self.find_alert()
         if worst is None:
             return ()
-        alert, since = worst
+        alert, since, _ = worst
         return alert.message, since, alert.suggestion.value[0] if alert.suggestion else "-"
 
 
@@ -53,6 +57,8 @@ async def test_healthy_ensemble_has_no_alert(world: FakeWorld) -> None:
 
 async def test_differing_voter_views_alert_lists_each_view(snapshot, world: FakeWorld) -> None:
     alerts = AlertReader(world)
+    world.clock.advance(DISCOVERY_SECONDS)
+    world.poll(FOLLOWER, LEADER, FOLLOWER)
     servers = tuple(Server(n + 1, f"zk-{n}.zk-hs.default.svc") for n in range(3))
     voter_views = {f"uid-zk-{n}": VoterView(servers if n else servers[:2], "conf") for n in range(3)}
     key = world.store.get_view().ensembles[0].key
@@ -60,7 +66,7 @@ async def test_differing_voter_views_alert_lists_each_view(snapshot, world: Fake
     assert alerts.describe() == ()
     world.clock.advance(MINOR_ALERT_DELAY)
     world.poll(FOLLOWER, LEADER, FOLLOWER)
-    assert alerts.describe() == (snapshot, "14:13:20", "m")
+    assert alerts.describe() == (snapshot, "14:13:30", "V")
 
 
 async def test_quorum_loss_alerts_immediately_with_onset_time(snapshot, world: FakeWorld) -> None:
@@ -105,7 +111,7 @@ async def test_unreachable_member_alerts_only_after_delay(snapshot, world: FakeW
     assert alerts.describe() == ()
 
 
-async def test_alert_for_several_unreachable_members_uses_latest_onset(snapshot, world: FakeWorld) -> None:
+async def test_each_unreachable_member_has_its_own_onset(snapshot, world: FakeWorld) -> None:
     world.set_ensemble(members=5)
     alerts = AlertReader(world)
     world.poll(FOLLOWER, LEADER, FOLLOWER, FOLLOWER, UNREACHABLE)
@@ -144,7 +150,9 @@ async def test_alert_for_member_evicted_by_run_suggests_opening_run(snapshot, wo
     world.poll(FOLLOWER, LEADER, UNREACHABLE)
     alerts.activity = RunActivity(run_states.STATES["deleted"]())
     assert alerts.describe() == (snapshot, "14:13:20", "m")
-    alerts.activity = RunActivity(in_unfinished_run=("zk-2",))
+    left_down = frozenset({("default", "zk-2")})
+    unfinished = Maintenance(run_id="1", namespace="default", owner="ann", is_active=False, members_down=left_down)
+    alerts.activity = RunActivity(others=Activity(runs=(unfinished,)))
     assert alerts.describe() == (snapshot, "14:13:20", "u")
 
 
@@ -157,18 +165,12 @@ async def test_quorum_loss_in_other_ensemble_suggests_ensemble_list(snapshot, wo
     assert alerts.describe()[2] == "2", "the selected ensemble takes priority"
 
 
-async def test_other_ensembles_without_quorum_share_one_alert(world: FakeWorld) -> None:
-    add_ensemble(world)
-    add_ensemble(world, "zoon", "data")
-    world.poll(FOLLOWER, LEADER, FOLLOWER, FOLLOWER, LEADER, FOLLOWER, FOLLOWER, LEADER, FOLLOWER)
-    alerts = AlertReader(world)
-    world.poll(FOLLOWER, LEADER, FOLLOWER, UNREACHABLE, UNREACHABLE, UNREACHABLE, UNREACHABLE, UNREACHABLE, UNREACHABLE)
+async def test_each_other_ensemble_without_quorum_has_one_alert(world: FakeWorld) -> None:
+    others = [add_ensemble(world), add_ensemble(world, "zoon", "data")]
+    world.poll(FOLLOWER, LEADER, FOLLOWER, *[UNREACHABLE] * 6)
     view = world.store.get_view()
-    alerts.onsets.update(view)
-    selected = next(candidate for candidate in view.ensembles if candidate.ensemble.name == "zk")
-    worst = find_worst_alert(view, selected, RunActivity(), alerts.onsets)
-    assert worst is not None
-    assert worst[0].message == "data/zoon and default/zoo have no quorum"
+    alerts = iter_alerts(view, view.get_ensemble(world.key), RunActivity())
+    assert sorted(alert.subjects for alert in alerts) == sorted((key,) for key in others)
 
 
 async def test_unreachable_api_server_raises_single_alert(snapshot, world: FakeWorld) -> None:
@@ -250,7 +252,7 @@ async def test_banner_shows_quorum_loss_of_other_ensemble(
         assert "default / zk" in text[0]
         assert "● quorum 3/3" in text[0]
         assert "● zk 3/3  ✗ zoo 0/3" in text[len(lines) - 1]
-        assert text[len(lines)].startswith(" ✗ zoo ")
+        assert text[len(lines)].startswith(" ✗ zoo: ")
         assert text[len(lines)].endswith("since 14:13:20  e ensembles")
 
 

@@ -145,7 +145,7 @@ async def test_review_screen_closes_cleanly_when_plan_arrives(
 
 async def test_ensemble_list_closes_cleanly_during_updates(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        screen = EnsemblesScreen(get_app(pilot).painter, world.key)
+        screen = EnsemblesScreen(get_app(pilot).painter, world.key, dict)
         await pilot.app.push_screen(screen)
         await close_screen(pilot, screen, "escape", make_node_toggler(world))
 

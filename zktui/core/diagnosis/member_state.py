@@ -125,8 +125,15 @@ def iter_missing_voters(facts: Facts) -> Iterator[DownMember]:
     remote_ids = {voter.server.myid for voter in view.remote_voters}
     for server in find_voters_without_pod(view.members, view.config):
         if server.myid not in remote_ids:
-            is_own = any(is_group_host(group, server.host) for group in facts.ensemble.parts)
-            yield DownMember(DownState.NO_POD, get_pod_name(server.host) if is_own else server.host, server.myid)
+            yield DownMember(DownState.NO_POD, _name_voter(server.host, facts), server.myid)
+
+
+def _name_voter(host: str, facts: Facts) -> str:
+    """Return the name that the voter's pod would have, or its whole host name if it may run elsewhere."""
+    name = get_pod_name(host)
+    is_expected = any(name == missing for _, missing in iter_missing_pods(facts))
+    is_own = is_expected or any(is_group_host(group, host) for group in facts.ensemble.parts)
+    return name if is_own else host
 
 
 def describe_remedy(down: DownMember, facts: Facts) -> str:

@@ -92,7 +92,7 @@ async def test_missing_pdb_is_reported(tmp_path: Path, capsys: pytest.CaptureFix
 
 @pytest.mark.parametrize(
     ("voters", "warning"),
-    [(5, "zk-3 and zk-4 are voters without a pod"), (2, "zk-2 runs, but is not in the voter list")],
+    [(5, "zk-3 is a voter without a pod"), (2, "zk-2 runs, but is not in the voter list")],
 )
 async def test_voter_list_that_differs_from_the_pods_is_explained(tmp_path, capsys, voters, warning):
     world = FakeWorld()
@@ -253,5 +253,5 @@ async def test_unreachable_member_is_quoted_from_its_log(tmp_path: Path, capsys:
     error = "java.io.IOException: No snapshot found, but there are log entries. Something is broken!"
     world.logs.history[pod.uid] = [LogLine(pod.name, pod.uid, "", error)]
     await run_status(world.make_session(tmp_path))
-    assert re.search(rf"! zk-2, .*\n  > {error}\n.*snapshot.trust.empty", capsys.readouterr().out)
+    assert re.search(rf"! zk-2 .*\n.*\n  > {error}\n.*snapshot.trust.empty", capsys.readouterr().out)
     assert [key.name for key, _ in world.logs.read_calls] == ["zk-2"], "logs of serving members are not read"

@@ -13,17 +13,14 @@ from tests.unit.cli.handlers.status_helpers import capture_status
 from zktui.cli.handlers.status import TLS_ATTEMPTS, run_status
 from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.zookeeper.types import MemberReport, ServerMode
-from zktui.tui.ensemble.alerts import RunActivity, find_worst_alert
-from zktui.tui.support.first_seen import FirstSeenTracker
+from zktui.tui.ensemble.alerts import RunActivity, iter_alerts
 
 Capture = pytest.CaptureFixture[str]
 
 
 def get_worst_alert_message(world: FakeWorld) -> str:
-    view, tracker = world.store.get_view(), FirstSeenTracker()
-    tracker.update(view)
-    alert = find_worst_alert(view, view.ensembles[0], RunActivity(), tracker)
-    return alert[0].message if alert is not None else ""
+    view = world.store.get_view()
+    return next(iter_alerts(view, view.ensembles[0], RunActivity())).message
 
 
 async def test_split_brain_produces_warning(tmp_path: Path, capsys: Capture) -> None:
@@ -34,8 +31,8 @@ async def test_split_brain_produces_warning(tmp_path: Path, capsys: Capture) -> 
     _, out, _, document = await capture_status(world, tmp_path, capsys)
     (warning,) = document["ensembles"][0]["warnings"]
     assert warning.startswith("zk-0 runs in standalone mode and holds separate data")
-    assert f"! {warning}" in out and "2/3" in out
-    assert get_worst_alert_message(world) == warning
+    assert f"✗ {warning}" in out and "2/3" in out
+    assert get_worst_alert_message(world) == warning.removesuffix(".")
 
 
 async def test_three_standalone_servers_are_reported_as_separate(tmp_path: Path, capsys: Capture) -> None:
@@ -114,7 +111,7 @@ class TimedOutWorld(FakeWorld):
 async def test_read_that_times_out_is_unknown(tmp_path, capsys, monkeypatch, read):
     for limit in ("REFRESH_TIMEOUT", "FIRST_POLL_TIMEOUT", "LEADER_TIMEOUT"):
         monkeypatch.setattr(f"zktui.cli.handlers.status.{limit}", 0.01)
-    monkeypatch.setattr("zktui.core.diagnosis.absences.LOOKUP_TIMEOUT", 0.01)
+    monkeypatch.setattr("zktui.core.diagnosis.lookups.LOOKUP_TIMEOUT", 0.01)
     world = TimedOutWorld()
     world.slow_kind = read
     world.set_ensemble()
@@ -140,7 +137,4 @@ async def test_node_with_two_of_three_voters_is_reported(tmp_path, capsys):
     (warning,) = document["ensembles"][0]["warnings"]
     assert code == 0 and "node-2" in warning
     assert "maintain node-2" in out and "but not that of node-2" in out
-    tracker, view = FirstSeenTracker(), world.store.get_view()
-    tracker.update(view)
-    alert, _ = find_worst_alert(replace(view, at=view.at + 5), view.ensembles[0], RunActivity(), tracker)
-    assert alert.message == "Losing node-2 loses quorum: it has 2 of 3 voters"
+    assert get_worst_alert_message(world) == "Losing node-2 loses quorum: it has 2 of 3 voters"

@@ -8,7 +8,10 @@ from msgspec.structs import replace
 from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
 from zktui.cli.handlers.plain import describe_cluster
 from zktui.cli.handlers.status import run_status
-from zktui.core.diagnosis.quorum_loss import LossCause, advise_on_quorum_loss
+from zktui.core.diagnosis.diagnose import diagnose_all
+from zktui.core.diagnosis.facts import Facts
+from zktui.core.diagnosis.member_state import DownState
+from zktui.core.diagnosis.rules.quorum_loss import advise_on_quorum_loss
 from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import MemberReport, ServerMode
@@ -25,21 +28,26 @@ def make_world(*modes):
     return world
 
 
-def advise(world, causes=None):
+def advise(world):
     view = world.store.rebuild_view()
-    return advise_on_quorum_loss(view.ensembles[0], view, causes)
+    return advise_on_quorum_loss(Facts.from_view(view, view.ensembles[0]))
+
+
+def list_sentences(world):
+    problem = diagnose_all(world.store.rebuild_view())[world.key][0]
+    return tuple(filter(None, (f"{problem.evidence[0]}.", f"Next: {problem.next_step}", problem.caution)))
 
 
 @pytest.mark.parametrize(
     ("node", "changes", "code"),
     [
-        ("node-3", {}, LossCause.UNRESPONSIVE),
-        ("node-3", {"start_times": (("kubernetes-zookeeper", TIMESTAMP - 5),)}, LossCause.STARTING),
-        ("node-3", {"deleting_since": TIMESTAMP - 5}, LossCause.TERMINATING),
-        ("node-3", {"reason": "CrashLoopBackOff", "restarts": 4}, LossCause.CRASHED),
-        ("node-3", {"phase": "Pending", "reason": "ImagePullBackOff"}, LossCause.NOT_RUNNING),
-        ("", {**PENDING, "message": "1 node(s) were unschedulable"}, LossCause.CORDONED),
-        ("", {**PENDING, "message": "5 Insufficient memory"}, LossCause.UNSCHEDULED),
+        ("node-3", {}, DownState.UNRESPONSIVE),
+        ("node-3", {"start_times": (("kubernetes-zookeeper", TIMESTAMP - 5),)}, DownState.STARTING),
+        ("node-3", {"deleting_since": TIMESTAMP - 5}, DownState.TERMINATING),
+        ("node-3", {"reason": "CrashLoopBackOff", "restarts": 4}, DownState.CRASHED),
+        ("node-3", {"phase": "Pending", "reason": "ImagePullBackOff"}, DownState.NOT_RUNNING),
+        ("", {**PENDING, "message": "1 node(s) were unschedulable"}, DownState.CORDONED),
+        ("", {**PENDING, "message": "5 Insufficient memory"}, DownState.UNSCHEDULED),
     ],
 )
 def test_member_that_is_quickest_to_restore_is_named(snapshot, node, changes, code):
@@ -49,7 +57,7 @@ def test_member_that_is_quickest_to_restore_is_named(snapshot, node, changes, co
     world.upsert(SourceKind.PODS, world.make_pod(2, node, ready=False, **changes))
     advice = advise(world)
     assert (advice.code, advice.to_restore, advice.survivors) == (code, ("zk-2",), ("zk-1",))
-    assert (*advice.sentences, advice.command) == snapshot
+    assert (*list_sentences(world), advice.command) == snapshot
 
 
 def test_new_container_that_times_out_is_hung_not_starting():
@@ -58,7 +66,7 @@ def test_new_container_that_times_out_is_hung_not_starting():
     world.upsert(SourceKind.PODS, pod)
     report = MemberReport(pod.key, world.clock.now(), DOWN, duration=1.5)
     world.store.apply((PollResult(world.key, (report,), world.clock.now()),))
-    assert advise(world).code is LossCause.UNRESPONSIVE
+    assert advise(world).code is DownState.UNRESPONSIVE
 
 
 def test_only_as_many_members_as_the_quorum_needs_are_named():
@@ -81,21 +89,22 @@ def test_voters_without_pods_are_named(config_known):
     if not config_known:
         world.store._configs.clear()
     advice = advise(world)
-    assert (advice.code, advice.down, advice.to_restore) == (LossCause.NO_POD, ("zk-1", "zk-2"), ("zk-1",))
+    assert (advice.code, advice.down, advice.to_restore) == (DownState.NO_POD, ("zk-1", "zk-2"), ("zk-1",))
 
 
 @pytest.mark.parametrize(
     ("modes", "code", "survivors"),
     [
-        ((LOOKING, LOOKING, LOOKING), LossCause.NO_LEADER, ("zk-0", "zk-1", "zk-2")),
-        ((FOLLOWER, DOWN, FOLLOWER), LossCause.NO_LEADER, ("zk-0", "zk-2")),
-        ((DOWN, DOWN, DOWN), LossCause.NO_CONTACT, ()),
+        ((LOOKING, LOOKING, LOOKING), DownState.NO_LEADER, ("zk-0", "zk-1", "zk-2")),
+        ((FOLLOWER, DOWN, FOLLOWER), DownState.NO_LEADER, ("zk-0", "zk-2")),
+        ((DOWN, DOWN, DOWN), DownState.NO_CONTACT, ()),
     ],
 )
 def test_no_member_is_blamed_without_evidence(snapshot, modes, code, survivors):
-    advice = advise(make_world(*modes))
+    world = make_world(*modes)
+    advice = advise(world)
     assert (advice.code, advice.to_restore, advice.survivors) == (code, (), survivors)
-    assert advice.sentences == snapshot
+    assert list_sentences(world) == snapshot
 
 
 @pytest.mark.parametrize("modes", [(FOLLOWER, LEADER, DOWN), (UNKNOWN, UNKNOWN, DOWN)])
@@ -114,9 +123,9 @@ def test_stale_nodes_are_not_blamed():
     world = make_world(DOWN, LOOKING, DOWN)
     for name in ("node-1", "node-3"):
         world.upsert(SourceKind.NODES, make_node(name, ready=False))
-    assert advise(world).code is LossCause.NODE_DOWN
+    assert advise(world).code is DownState.NODE_DOWN
     world.fail_source(SourceKind.NODES, "connection reset")
-    assert advise(world).code is LossCause.UNRESPONSIVE
+    assert advise(world).code is DownState.UNRESPONSIVE
 
 
 def test_unknown_member_is_neither_blamed_nor_counted_on():
@@ -131,7 +140,7 @@ async def test_status_and_plain_give_the_same_advice(tmp_path, capsys):
     advice = advise(world)
     assert await run_status(world.make_session(tmp_path)) == 3
     status, plain = capsys.readouterr().out, " ".join(describe_cluster(world.store.get_view()))
-    assert all(sentence in status and sentence in plain for sentence in advice.sentences)
+    assert all(sentence in status and sentence in plain for sentence in list_sentences(world))
     assert advice.command in status
 
 
@@ -168,4 +177,4 @@ def test_timeouts_prove_a_loss_only_with_a_second_witness(modes, not_ready, heal
         world.upsert(SourceKind.PODS, world.make_pod(ordinal, f"node-{ordinal + 1}", ready=False))
     time_out(world, *(n for n, mode in enumerate(modes) if mode is DOWN))
     assert world.store.rebuild_view().ensembles[0].quorum.health is health
-    assert (advise(world).code is LossCause.NO_CONTACT) == (health is QuorumHealth.UNKNOWN)
+    assert (advise(world).code is DownState.NO_CONTACT) == (health is QuorumHealth.UNKNOWN)

@@ -12,8 +12,12 @@ from msgspec.structs import replace
 from tests.ui.fakes import FakeClock, FakeLogs
 from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
 from tests.unit.maintenance.sim.fakes import make_harness
-from zktui.core.diagnosis import absences
-from zktui.core.diagnosis.absences import Absence, CauseFinder, CauseMonitor, find_absences
+from zktui.core.diagnosis import lookups
+from zktui.core.diagnosis.diagnose import explain_members
+from zktui.core.diagnosis.exits import MAX_MESSAGE_LENGTH
+from zktui.core.diagnosis.facts import Facts
+from zktui.core.diagnosis.lookups import LookupMonitor, LookupReader
+from zktui.core.diagnosis.suspects import Suspect, find_suspects
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import Node, OwnerReference, Pod
 from zktui.core.logs.log_buffer import LogLine
@@ -55,9 +59,20 @@ async def explain(pod: Pod | None, events: FakeEvents | None = None, logs: FakeL
     async def get_node(name: str):
         return Success(Node(name, name, ready=ready), 0.0)
 
-    finder = CauseFinder(logs or FakeLogs(), FakeClock(), events or FakeEvents(), SimpleNamespace(get_node=get_node))
-    explained = await finder.explain(Absence(ENSEMBLE, "zk-1", pod))
-    return explained.cause if explained else ""
+    reader = LookupReader(logs or FakeLogs(), FakeClock(), events or FakeEvents(), SimpleNamespace(get_node=get_node))
+    suspect = suspect_pod(pod) if pod else Suspect(ENSEMBLE, "zk-1")
+    facts = make_facts(ENSEMBLE, [suspect.member] if pod else [])
+    problems = explain_members(replace(facts, lookups=[await reader.read(suspect)]))
+    return problems[0].explanation if problems else ""
+
+
+def suspect_pod(pod):
+    return Suspect(ENSEMBLE, pod.name, Member(pod, MemberReport(pod.key, 0.0, ServerMode.UNREACHABLE)))
+
+
+def make_facts(ensemble, members):
+    ensemble = replace(ensemble, statefulset=replace(ensemble.statefulset, replicas=3))
+    return Facts.from_members(ensemble, tuple(members), None, now=0.0, timestamp=FakeClock().timestamp())
 
 
 @pytest.mark.parametrize(
@@ -94,20 +109,20 @@ async def test_scheduling_and_node_causes_need_no_events() -> None:
 
 async def test_cause_is_one_short_printable_line() -> None:
     cause = await explain(PENDING_POD, FakeEvents((PENDING_POD.uid, 5, "FailedMount", "a\n\x1b[2J" + "b" * 5000)))
-    assert cause.isprintable() and len(cause) == absences.MAX_CAUSE_LENGTH
+    assert cause.isprintable() and len(cause) == MAX_MESSAGE_LENGTH
 
 
 async def test_monitor_keeps_a_quote_while_only_its_numbers_change() -> None:
     clock = FakeClock()
     logs = FakeLogs()
     pod = make_pod("zk-1", started=None)
-    monitor = CauseMonitor(CauseFinder(logs, clock), clock)
+    monitor = LookupMonitor(LookupReader(logs, clock), clock)
     quotes = []
     for text in ("no answer from port 4001", "no answer from port 4002", "disk is gone"):
         logs.history[pod.uid] = [LogLine(pod.name, pod.uid, "", text)]
         for _ in range(20):
-            clock.advance(absences.LOOKUP_INTERVAL)
-            causes = monitor.update([Absence(ENSEMBLE, pod.name, pod)])
+            clock.advance(lookups.LOOKUP_INTERVAL)
+            causes = monitor.update([suspect_pod(pod)])
             await asyncio.sleep(0)
         quotes += causes[0].quote.lines
     await monitor.close()
@@ -115,36 +130,38 @@ async def test_monitor_keeps_a_quote_while_only_its_numbers_change() -> None:
 
 
 async def test_forbidden_events_are_requested_once_and_hung_ones_time_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    events, missing = FakeEvents(), Absence(ENSEMBLE, "zk-1")
+    events, missing = FakeEvents(), Suspect(ENSEMBLE, "zk-1")
     events.is_forbidden = True
-    finder = CauseFinder(FakeLogs(), FakeClock(), events)
-    assert [await finder.explain(missing), await finder.explain(missing), events.requests] == [None, None, 1]
-    monkeypatch.setattr(absences, "LOOKUP_TIMEOUT", 0.01)
+    reader = LookupReader(FakeLogs(), FakeClock(), events)
+    for _ in range(2):
+        assert (await reader.read(missing)).events == ()
+    assert events.requests == 1
+    monkeypatch.setattr(lookups, "LOOKUP_TIMEOUT", 0.01)
     events.is_hung = True
     assert await explain(None, events) == ""
 
 
-def test_down_members_and_missing_pods_are_absences() -> None:
+def test_down_members_and_missing_pods_are_suspects() -> None:
     ensemble = replace(ENSEMBLE, statefulset=replace(ENSEMBLE.statefulset, replicas=3, first_ordinal=1))
     modes = {"zk-1": ServerMode.LEADER, "zk-2": ServerMode.LOOKING}
     members = [Member(pod := make_pod(name), MemberReport(pod.key, 0.0, mode)) for name, mode in modes.items()]
-    assert [(a.name, a.pod is None) for a in find_absences(ensemble, members, None)] == [
+    assert [(a.name, a.member is None) for a in find_suspects(make_facts(ensemble, members))] == [
         ("zk-2", False),
         ("zk-3", True),
     ]
     deployment = replace(ensemble, controller=OwnerReference("Deployment", "zk", "uid-zk"))
-    assert [absence.name for absence in find_absences(deployment, members, None)] == ["zk-2", "deployment/zk"]
+    assert [suspect.name for suspect in find_suspects(make_facts(deployment, members))] == ["zk-2", "deployment/zk"]
 
 
 async def test_monitor_is_rate_limited_and_drops_resolved_cause() -> None:
     clock, events = SimpleNamespace(now=lambda: now), FakeEvents(("uid-zk", 5, "FailedCreate", QUOTA_MESSAGE))
-    monitor, missing = CauseMonitor(CauseFinder(FakeLogs(), FakeClock(), events), clock), [Absence(ENSEMBLE, "zk-1")]
+    monitor, missing = LookupMonitor(LookupReader(FakeLogs(), FakeClock(), events), clock), [Suspect(ENSEMBLE, "zk-1")]
     for tenth in range(200):
         now = tenth / 10
         causes = monitor.update(missing)
         await asyncio.sleep(0)
     assert len(causes) == 1 and events.requests == 4
-    assert monitor.update([Absence(ENSEMBLE, "zk-1", PENDING_POD)]) == ()
+    assert monitor.update([suspect_pod(PENDING_POD)]) == ()
     await monitor.close()
 
 
@@ -168,5 +185,5 @@ async def test_run_quotes_why_pod_is_not_recreated(tmp_path: Path, is_hung: bool
     assert run.status is RunStatus.FAILED and "--timeout" in run.message
     assert run.message.count(QUOTA_MESSAGE) == (0 if is_hung else 1)
     notes = [event.text for event in engine.journal.events if event.kind == "note" and QUOTA_MESSAGE in event.text]
-    assert notes == ([] if is_hung else [f"zk-1 cannot be recreated: FailedCreate: {QUOTA_MESSAGE}"])
+    assert notes == ([] if is_hung else [f"zk-1 cannot be created: FailedCreate: {QUOTA_MESSAGE}"])
     assert events.requests and not [task for task in asyncio.all_tasks() - tasks_before if "_look_up" in repr(task)]

@@ -1,0 +1,49 @@
+"""The problems in the banner, in the ensemble list, and on their own screen."""
+
+from tests.ui.fakes import FOLLOWER, LEADER, add_ensemble
+from tests.ui.helpers import read_screen, wait_for_paint, wait_until
+from tests.unit.core.diagnosis.faults import (
+    back_off,
+    hold_partition,
+    restart_often,
+)
+from zktui.tui.app import ZktuiApp
+
+
+async def test_banner_counts_what_does_not_fit_and_a_key_shows_it(world, session):
+    world.set_ensemble(members=5, nodes=5)
+    for ordinal in range(5):
+        restart_often(world, ordinal)
+
+    async with ZktuiApp(session).run_test(size=(80, 23)) as pilot:
+        await wait_for_paint(pilot)
+        assert read_screen(pilot).count("keeps restarting: OOMKilled") == 3
+        assert "+ 2 more problems" in read_screen(pilot)
+
+        await pilot.press("V")
+        await wait_until(pilot, lambda: read_screen(pilot).count("keeps restarting: OOMKilled") == 5)
+        world.set_ensemble(members=5, nodes=5)
+        await wait_until(pilot, lambda: "No problem found" in read_screen(pilot))
+
+
+async def test_ensemble_list_names_the_worst_problem(world, session):
+    add_ensemble(world)
+    back_off(world)
+    async with ZktuiApp(session).run_test(size=(80, 23)) as pilot:
+        await wait_for_paint(pilot)
+        await pilot.press("e")
+        await wait_until(pilot, lambda: "OOMKilled" in read_screen(pilot).partition("NAMESPACE")[2])
+
+
+async def test_banner_names_a_paused_rollout_until_it_is_released(world, session):
+    def is_shown():
+        world.clock.advance(1)
+        world.poll(FOLLOWER, LEADER, FOLLOWER)
+        return "rollout of zk is paused" in read_screen(pilot)
+
+    async with ZktuiApp(session).run_test(size=(80, 23)) as pilot:
+        await wait_for_paint(pilot)
+        hold_partition(world)
+        await wait_until(pilot, is_shown)
+        hold_partition(world, partition=0, original=None)
+        await wait_until(pilot, lambda: not is_shown())
