@@ -13,6 +13,7 @@ from tests.ui.checks.sample_reports import MIXED_REPORT
 from tests.ui.fakes import FakeWorld
 from tests.unit.cli.handlers.samples import LEASE_DENIED, PROD_RUN, RUN, STAGING_CONTEXT, make_log_line
 from tests.unit.cli.handlers.status_helpers import make_session
+from tests.unit.core.diagnosis.faults import restart_often
 from tests.unit.maintenance.engine.recording import FakeProbe
 from tests.unit.operations.rollout.helpers import FakeApplyClient
 from tests.unit.operations.rollout.simulator import RolloutSimulator
@@ -57,6 +58,7 @@ def describe_output(capfd):
 
 
 async def test_status(world, tmp_path, describe_output):
+    restart_often(world)
     await run_status(make_session(world, tmp_path), "json", explain=True)
     assert_golden("status", describe_output("status"))
 

@@ -19,6 +19,7 @@ SECTIONS = {
     "Main screen": "MainScreen",
     "Details": "DetailsScreen",
     "Dashboard": "DashboardScreen",
+    "Problem list": "ProblemsScreen",
     "Ensemble list": "EnsemblesScreen",
     "Context list": "ContextsScreen",
     "Log pane": "LogPane LogView LogEventScreen",

@@ -10,7 +10,7 @@ from zktui.cli.arguments import Parser, add_global_flags, add_output_flag
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
-HELP = "show the quorum, members, PDBs and problems of each ensemble"
+HELP = "show each ensemble's quorum, members, PDBs and problems"
 EXAMPLES = ("  # Show the ensembles in the current namespace", "-n zk -o json  # Print namespace zk as JSON")
 
 

@@ -60,7 +60,7 @@ def describe_cluster(
         prefix = f"In {name}: " if len(view.ensembles) > 1 else ""
         for problem in problems:
             yield prefix + _describe_problem(problem)
-        if not problems:
+        if not problems and not view.list_stale_sources():
             yield f"No problem found in {name}."
         for member in ensemble_view.members:
             yield _describe_member(member, view.at)

@@ -61,7 +61,7 @@ def list_failing_containers(pod: Pod, timestamp: float) -> list[str]:
 
 def find_probe_kill(ended: ContainerExit, events: Sequence[ObservedEvent]) -> ProbeKill | None:
     """Return the probe for which the kubelet killed this container, or an earlier one if this was also stopped."""
-    was_signalled = ended.code in _STOP_SIGNAL_CODES
+    was_stopped = ended.code in (0, *_STOP_SIGNAL_CODES)  # A process that handles SIGTERM exits with 0.
     for event in sorted(events, key=lambda event: event.timestamp, reverse=True):
         match = _PROBE_KILL_PATTERN.search(event.message) if event.reason == "Killing" else None
         if match is None or match["container"] != ended.container:
@@ -71,9 +71,9 @@ def find_probe_kill(ended: ContainerExit, events: Sequence[ObservedEvent]) -> Pr
 
         # Times are whole seconds, and a container can start in the second in which its predecessor was killed.
         is_within_run = ended.started_at < event.timestamp <= ended.finished_at
-        if is_within_run or (was_signalled and event.timestamp >= ended.started_at):
+        if is_within_run or (was_stopped and event.timestamp >= ended.started_at):
             return ProbeKill(match["probe"], is_last_exit=True)
-        if was_signalled or ended.code == 0:  # A start script that traps SIGTERM exits with 0.
+        if was_stopped:
             return ProbeKill(match["probe"], is_last_exit=False)
     return None
 

@@ -23,7 +23,7 @@ MAX_FULL_LINES = 8
 MAX_SENTENCE_LINES = 3
 """The most lines for any other message, or for a sentence of the advice."""
 MIN_MESSAGE_WIDTH = 48
-"""The cells that a message that does not wrap gets before its start time is shown."""
+"""The cells that a message gets before its start time is shown."""
 MIN_WRAP_WIDTH = 20
 
 SEVERITY_MARKS = {
@@ -75,22 +75,25 @@ def _build_message(dated: DatedAlert, width: int, names: ShortNames, *, show_key
     text = sanitize(f"{sign} {alert.message}")
     since = StatusPart((Span(f"since {dated.since}", Tone.DIM),))
     key = (build_key_part(alert.suggestion),) if show_key and alert.suggestion is not None else ()
-    available = width - sum(part.width + PART_GAP for part in (since, *key))
+    right = (since, *key)
+    available = width - sum(part.width + PART_GAP for part in right)
+    if available < min(len(text), MIN_MESSAGE_WIDTH):
+        right = key
+        available += since.width + PART_GAP
 
     problem = alert.problem
     # The advice explains a problem of the quorum, and a run explains its own members.
     is_explained_here = problem is not None and problem.code not in QUORUM_CODES and problem.place is not Place.RUN
     can_wrap = (alert.show_in_full or is_explained_here) and available >= MIN_WRAP_WIDTH
     if not can_wrap:
-        has_room_for_time = available >= min(len(text), MIN_MESSAGE_WIDTH)
-        return [_build_line(text, tone, (since, *key) if has_room_for_time else key)]
+        return [_build_line(text, tone, right)]
 
     if not alert.show_in_full:
         (text,) = names.fit([text], available, can_wrap=True)
     first = wrap(text, available, break_on_hyphens=False)[0]  # keep flags and names in one piece
     max_lines = MAX_FULL_LINES if alert.show_in_full else MAX_SENTENCE_LINES
     rest = _wrap_indented(text[len(first) :].lstrip(), tone, width, max_lines - 1)
-    return [_build_line(first, tone, (since, *key)), *rest]
+    return [_build_line(first, tone, right), *rest]
 
 
 def _build_advice(problem: Problem, width: int, names: ShortNames) -> list[StatusLine]:

@@ -253,5 +253,5 @@ async def test_unreachable_member_is_quoted_from_its_log(tmp_path: Path, capsys:
     error = "java.io.IOException: No snapshot found, but there are log entries. Something is broken!"
     world.logs.history[pod.uid] = [LogLine(pod.name, pod.uid, "", error)]
     await run_status(world.make_session(tmp_path))
-    assert re.search(rf"! zk-2 .*\n.*\n  > {error}\n.*snapshot.trust.empty", capsys.readouterr().out)
+    assert re.search(rf"! zk-2 .*\n(  .*\n)+  > {error}\n.*snapshot.trust.empty", capsys.readouterr().out)
     assert [key.name for key, _ in world.logs.read_calls] == ["zk-2"], "logs of serving members are not read"
