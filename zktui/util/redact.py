@@ -35,13 +35,16 @@ _PREFIXES = (
 _ECHO = r"""\b(?:echo|printf) +(?:-[neE]+ +|['"]%s(?:\\n)?['"] +)?"""
 _HEADER = rf"""(?:-H|--header)[ =]*['"]?[\w-]{{0,40}}(?:{_NAMES}|auth|authorization|cookie|session-id): *"""
 _COMMAND_PATTERNS = (
-    *(re.compile(f"({prefix}){_SHELL_WORD}") for prefix in _PREFIXES),
-    re.compile(rf"({_ECHO}){_SHELL_WORD}(?= *\|[^;&|]{{0,200}}?{_READS_STDIN})"),
-    re.compile(rf"""(?i)({_HEADER})(?! |(?:\w+ )?(?:\$|\[hidden\]))(?:(?<= )[^'"\n]+(?=['"])|[^\s'"]+)"""),
+    *(f"({prefix}){_SHELL_WORD}" for prefix in _PREFIXES),
+    rf"({_ECHO}){_SHELL_WORD}(?= *\|[^;&|]{{0,200}}?{_READS_STDIN})",
+    rf"""(?i)({_HEADER})(?! |(?:\w+ )?(?:\$|\[hidden\]))(?:(?<= )[^'"\n]+(?=['"])|[^\s'"]+)""",
     # A URL without its scheme, as govc takes it.
-    re.compile(rf"""((?:(?<![\w-])-u +|--url[ =]|_URL=)['"]?(?![a-z]+://){_USER})(?!\$)[^\s'"]+(?=@)"""),
+    rf"""((?:(?<![\w-])-u +|--url[ =]|_URL=)['"]?(?![a-z]+://){_USER})(?!\$)[^\s'"]+(?=@)""",
 )
-"""The usual ways to pass a secret on a command line. A value that comes from a variable or a command stays visible."""
+"""The usual ways to pass a secret on a command line. A value that comes from a variable or a command stays visible.
+
+They are compiled on first use, because most commands never need them.
+"""
 _LOG_SECRET_PATTERN = re.compile(
     r"""(?i)((?:passwords?|passwd)["']? *(?:=|:(?! *(?:permission denied|no such file|unbound|read-only))) *"""
     r"""|superDigest *= *|\buser_\w{1,64} *= *(?=")|-(?:src|dest)?(?:store|key)pass +|\bpass:)"""
@@ -79,7 +82,7 @@ def redact_command(command: str) -> str:
     """Return a shell command without its secrets, which need no quotes there."""
     command = redact_secrets(command)
     for pattern in _COMMAND_PATTERNS:
-        command = pattern.sub(rf"\g<1>{REDACTED}", command)
+        command = re.sub(pattern, rf"\g<1>{REDACTED}", command)
     return command
 
 

@@ -7,7 +7,7 @@ import os
 import shlex
 import signal
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 
 from zktui.cli.handlers.console import handle_interrupts, read_line
@@ -16,11 +16,10 @@ from zktui.cli.handlers.status import wait_for_fresh_view, wait_for_sync
 from zktui.cli.handlers.status_text import format_quorum
 from zktui.config.settings import READ_ONLY_REASON_VARIABLE
 from zktui.core.cache.view import ClusterView
-from zktui.core.diagnosis.diagnose import diagnose
-from zktui.core.diagnosis.facts import NO_ACTIVITY, Activity, Facts, Lookup
+from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
 from zktui.core.diagnosis.problem import Problem, SubjectKind, drop_repetitions
 from zktui.core.diagnosis.rules.quorum_loss import QUORUM_CODES
-from zktui.core.zookeeper.types import Member, ServerMode
+from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.monitoring.activity import READ_TIMEOUT
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.monitoring.other_runs import RunScanner
@@ -30,6 +29,8 @@ from zktui.util.text import capitalize_first, format_time, sanitize, to_sentence
 
 POLL_INTERVAL = 1.0
 """Seconds between checks for changes."""
+PROBLEM_DELAY = 3.0
+"""Seconds for which a problem must last. A normal restart or election passes through several that need no advice."""
 USAGE_HINT = "Type a command, or ? for help. Press Enter to repeat the state."
 HELP_TEXT = """\
 Changes in the cluster are printed as they happen. Type one of these, then Enter:
@@ -44,10 +45,14 @@ Changes in the cluster are printed as they happen. Type one of these, then Enter
   quit            Exit."""
 
 
-def describe_cluster(
-    view: ClusterView, lookups: Sequence[Lookup] = (), activity: Activity = NO_ACTIVITY
-) -> Iterator[str]:
-    """Yield sentences that describe the cluster. A sentence stays identical until its subject changes."""
+def describe_cluster(view: ClusterView, diagnosis: Diagnosis | None = None) -> Iterator[str]:
+    """Yield sentences that describe the cluster. A sentence stays identical until its subject changes.
+
+    Without a `diagnosis`, one is made from the view alone.
+    """
+    if diagnosis is None:
+        diagnosis = diagnose_all(view)
+
     for kind in view.list_stale_sources():
         yield f"Data on {kind.label} is stale or missing: {view.sources[kind].error.rstrip('.')}."
 
@@ -56,12 +61,10 @@ def describe_cluster(
     for ensemble_view in view.ensembles:
         name = f"{ensemble_view.ensemble.namespace}/{ensemble_view.ensemble.name}"
         yield f"Ensemble {name}. {format_quorum(ensemble_view)}."
-        problems = drop_repetitions(diagnose(Facts.from_view(view, ensemble_view, lookups, activity)))
+        problems = drop_repetitions(diagnosis[ensemble_view.key])
         prefix = f"In {name}: " if len(view.ensembles) > 1 else ""
         for problem in problems:
             yield prefix + _describe_problem(problem)
-        if not problems and not view.list_stale_sources():
-            yield f"No problem found in {name}."
         for member in ensemble_view.members:
             yield _describe_member(member, view.at)
         for budget in ensemble_view.budgets:
@@ -104,6 +107,9 @@ class PlainShell:
     def __init__(self, session: Session) -> None:
         self._session = session
         self._printed = set[str]()
+        self._problems_due: dict[tuple[EnsembleKey, str], float] = {}
+        self._troubled = set[EnsembleKey]()
+        """The ensembles for which a problem was printed, and not yet that it has cleared."""
         self._lookups = MemberLookups(session)
         self._run_scanner = RunScanner(session)
         self._child: asyncio.subprocess.Process | None = None
@@ -168,11 +174,32 @@ class PlainShell:
 
     def _print_changes(self, prefix: str) -> None:
         view = self._session.store.rebuild_view()
-        sentences = list(describe_cluster(view, self._lookups.update(view), self._run_scanner.activity))
+        diagnosis = diagnose_all(view, self._lookups.update(view), self._run_scanner.activity)
+        lasting = self._drop_brief_problems(diagnosis, view.at)
+
+        sentences = list(describe_cluster(view, lasting))
         for sentence in sentences:
             if sentence not in self._printed:
                 echo(sanitize(prefix + sentence))
         self._printed = set(sentences)
+
+        self._troubled |= {key for key, problems in lasting.items() if problems}
+        for key, problems in diagnosis.items():
+            if key in self._troubled and not problems:
+                self._troubled.remove(key)
+                echo(sanitize(f"{prefix}The problems of {key.namespace}/{key.name} have cleared."))
+
+    def _drop_brief_problems(self, diagnosis: Diagnosis, now: float) -> Diagnosis:
+        """Return the problems that have lasted, or all of them if the whole state is being printed."""
+        earlier = self._problems_due
+        self._problems_due = {}
+        lasting: dict[EnsembleKey, tuple[Problem, ...]] = {}
+        for key, problems in diagnosis.items():
+            for problem in problems:
+                due = earlier.get((key, problem.message), now + PROBLEM_DELAY)
+                self._problems_due[key, problem.message] = due if self._printed else now
+            lasting[key] = tuple(problem for problem in problems if now >= self._problems_due[key, problem.message])
+        return lasting
 
     def _on_interrupt(self, signum: signal.Signals) -> None:
         """Handle a signal. While a command runs, Ctrl-C is left to it, because it gets the signal from the terminal."""

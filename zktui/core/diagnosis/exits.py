@@ -95,7 +95,8 @@ def explain_exit(pod: Pod, container: str, lookup: Lookup) -> Cause | None:
 
     kill = find_probe_kill(_choose_exit_for_events(ended, lookup), lookup.events)
     if kill is None:
-        return _explain_exit_code(pod, ended, label, history + _quote_probe_failure(ended, lookup, ended.probes))
+        recent = [event for event in lookup.events if event.timestamp >= ended.started_at]
+        return _explain_exit_code(pod, ended, label, history + _quote_probe_failure(ended, recent, ended.probes))
 
     if kill.is_last_exit:
         text = f"killed for failing its {kill.probe} probe ({label}, exit code {ended.code})"
@@ -104,7 +105,7 @@ def explain_exit(pod: Pod, container: str, lookup: Lookup) -> Cause | None:
     return Cause(
         reason=f"{kill.probe.capitalize()}Probe",
         text=text,
-        evidence=history + _quote_probe_failure(ended, lookup, (kill.probe,)),
+        evidence=history + _quote_probe_failure(ended, lookup.events, (kill.probe,)),
         next_step=f"check what the {kill.probe} probe tests, and whether it allows enough time.",
         command=format_describe_command(pod),
     )
@@ -159,14 +160,19 @@ def _describe_history(pod: Pod, ended: ContainerExit) -> tuple[str, ...]:
     return (text,)
 
 
-def _quote_probe_failure(ended: ContainerExit, lookup: Lookup, probes: Sequence[str]) -> tuple[str, ...]:
-    """Return the latest output of one of these probes since the container started, if an Event has it."""
+def _quote_probe_failure(
+    ended: ContainerExit, events: Sequence[ObservedEvent], probes: Sequence[str]
+) -> tuple[str, ...]:
+    """Return the latest output of one of these probes, with its time if that was before the container started."""
     failures: list[ObservedEvent] = []
-    for event in lookup.events:
+    for event in events:
         is_own = event.field_path.endswith(f"{{{ended.container}}}")
         names_probe = any(f"{probe.capitalize()} probe failed" in event.message for probe in probes)
-        if event.reason == "Unhealthy" and is_own and names_probe and event.timestamp >= ended.started_at:
+        if event.reason == "Unhealthy" and is_own and names_probe:
             failures.append(event)
 
     latest = max(failures, key=lambda event: event.timestamp, default=None)
-    return () if latest is None else (shorten_message(latest.message),)
+    if latest is None:
+        return ()
+    when = f" (at {format_datetime(latest.timestamp)})" if latest.timestamp < ended.started_at else ""
+    return (shorten_message(latest.message) + when,)

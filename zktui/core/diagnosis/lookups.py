@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Awaitable, Iterable
+from collections.abc import Awaitable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
@@ -19,7 +19,7 @@ from zktui.core.diagnosis.suspects import Suspect
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, Rejection, Success
 from zktui.core.kube.api_resources import EVENTS
 from zktui.core.kube.events import ObservedEvent, decode_event
-from zktui.core.kube.objects import Node, Pod
+from zktui.core.kube.objects import ContainerExit, Node, Pod
 from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.util.concurrency import report_handled_error
@@ -123,6 +123,8 @@ class _Schedule:
     due: float
     task: asyncio.Task[None] | None = None
     result: Lookup | None = None
+    exits: Sequence[ContainerExit] = ()
+    """The exits that were known when the last lookup began."""
 
 
 class LookupMonitor:
@@ -144,9 +146,13 @@ class LookupMonitor:
         self._schedules = {}
         for suspect in suspects:
             key = _identify(suspect)
-            schedule = earlier.pop(key, None) or _Schedule(due=now + _choose_first_delay(suspect))
+            schedule = earlier.pop(key, None) or _Schedule(due=now + FIRST_LOOKUP_DELAY)
             self._schedules[key] = schedule
-            if schedule.task is None and now >= schedule.due:
+            # An exit is looked up at once, because only the Events show whether a probe has caused it.
+            exits = _list_exits(suspect)
+            has_new_exit = any(ended not in schedule.exits for ended in exits)
+            if schedule.task is None and (has_new_exit or now >= schedule.due):
+                schedule.exits = exits
                 schedule.task = asyncio.create_task(self._look_up(suspect, schedule))
                 self._tasks.add(schedule.task)
                 schedule.task.add_done_callback(self._tasks.discard)
@@ -192,14 +198,10 @@ def _identify(suspect: Suspect) -> tuple[str, ...]:
     return pod.uid, pod.node, pod.phase, pod.get_log_container("")
 
 
-def _choose_first_delay(suspect: Suspect) -> float:
-    """A container that has exited is no routine replacement, and only the Events show whether a probe killed it."""
-    if suspect.member is None:
-        return FIRST_LOOKUP_DELAY
-    pod = suspect.member.pod
-    has_exited = bool(pod.list_exits(0.0)) and not pod.is_terminating
-    is_only_electing = suspect.member.is_down and pod.ready
-    return 0.0 if has_exited and not is_only_electing else FIRST_LOOKUP_DELAY
+def _list_exits(suspect: Suspect) -> Sequence[ContainerExit]:
+    if suspect.member is None or suspect.member.pod.is_terminating:
+        return ()
+    return suspect.member.pod.list_exits(0.0)
 
 
 def _repeats_quote(new: LogQuote | None, old: LogQuote | None) -> bool:

@@ -31,7 +31,7 @@ class SubjectKind(enum.StrEnum):
 
 
 class Place(enum.Enum):
-    """Where an interactive front end shows more."""
+    """Where an interactive front end shows more. Without one, the problem's own details say most."""
 
     RUN = enum.auto()
     NODES = enum.auto()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from tests.ui.fakes import FakeWorld
+from tests.unit.core.diagnosis.faults import back_off, make_world
 from zktui.cli.handlers import plain
 
 
@@ -20,3 +21,22 @@ async def test_question_mark_lists_commands_without_running_one(tmp_path, monkey
     out = capsys.readouterr().out
     assert plain.HELP_TEXT in out
     assert out == snapshot
+
+
+async def test_problem_is_printed_once_it_has_lasted_and_again_when_it_clears(tmp_path, capsys):
+    world = make_world()
+    shell = plain.PlainShell(world.make_session(tmp_path))
+
+    def print_after(seconds, change):
+        world.clock.advance(seconds)
+        change(world)
+        shell._print_changes(prefix="")
+        return capsys.readouterr().out
+
+    print_after(0, FakeWorld.set_ensemble)
+    assert "OOMKilled" not in print_after(1, back_off)
+    assert "OOMKilled" in print_after(plain.PROBLEM_DELAY, back_off)
+    assert print_after(60, back_off) == ""
+    assert "cleared" in print_after(1, FakeWorld.set_ensemble)
+    assert print_after(1, FakeWorld.set_ensemble) == ""
+    await shell._lookups.close()

@@ -15,7 +15,6 @@ from zktui.clients.zookeeper.admin.server_id import UNKNOWN_IDENTITY, ServerIden
 from zktui.core.diagnosis.log_tail import read_log_tail
 from zktui.core.interfaces import LogBatch, LogSource
 from zktui.core.kube.objects import PodKey
-from zktui.core.logs.parser import expand_json
 from zktui.core.zookeeper.types import ServerMode
 
 if TYPE_CHECKING:
@@ -93,6 +92,8 @@ async def read_role(logs: LogSource, pod: PodKey, container: str) -> LoggedRole:
 
 
 def _find_last_mode(batch: LogBatch) -> ServerMode | None:
+    from zktui.core.logs.parser import expand_json  # noqa: PLC0415  # keeps a healthy `status` fast
+
     for line in reversed(batch.lines):
         if not line.marker and (match := _ROLE_PATTERN.search(expand_json(line.text))):
             role = match[1] or match[2]

@@ -74,7 +74,7 @@ def find_restarting_members(facts: Facts) -> Iterator[Problem]:
             continue
         lookup = facts.get_lookup(pod)
         problem = _build_container_problem("member-restarting", "keeps restarting", pod, server, facts)
-        yield replace(problem, quote=lookup.quote, place=Place.LOGS)
+        yield replace(problem, quote=lookup.quote)
 
 
 def find_failing_sidecars(facts: Facts) -> Iterator[Problem]:
@@ -102,7 +102,7 @@ def _build_down_problem(member: Member, state: DownState, facts: Facts) -> Probl
     down = DownMember(state, pod.name, member.myid, pod)
     cause = find_cause(pod, state, facts)
     quote = None if state.lacks_node or pod.is_terminating else facts.get_lookup(pod).quote
-    is_unexplained = cause is None and quote is None
+    has_only_state = state is DownState.NODE_DOWN or (cause is None and quote is None)
     is_silent = state in (DownState.UNRESPONSIVE, DownState.NO_CONTACT)
     error = member.report.error
 
@@ -117,7 +117,7 @@ def _build_down_problem(member: Member, state: DownState, facts: Facts) -> Probl
         next_step=describe_remedy(down, facts),
         command=format_inspect_command(down, facts),
         place=state.place,
-        is_repetition=is_unexplained and _is_named_by_quorum_problem(state, facts),
+        is_repetition=has_only_state and _is_named_by_quorum_problem(state, facts),
     )
     return _add_cause(problem, cause)
 
@@ -126,7 +126,7 @@ def _is_named_by_quorum_problem(state: DownState, facts: Facts) -> bool:
     health = facts.view.quorum.health
     if health is QuorumHealth.UNKNOWN:
         return state is DownState.NO_CONTACT or (state is DownState.UNRESPONSIVE and bool(facts.view.quorum.late))
-    return health is QuorumHealth.NO_QUORUM
+    return health is QuorumHealth.NO_QUORUM and facts.are_pods_current
 
 
 def _describe_state(member: Member, state: DownState, *, has_cause: bool) -> str:
@@ -164,6 +164,7 @@ def _add_cause(problem: Problem, cause: Cause | None) -> Problem:
         evidence=cause.evidence,
         next_step=cause.next_step or problem.next_step,
         command=cause.command or problem.command,
+        place=problem.place if cause.next_step is None else None,
     )
 
 

@@ -50,6 +50,7 @@ class QuorumAdvice(Struct, frozen=True):
     to_restore: tuple[str, ...] = ()
     """The fewest members whose return restores the quorum, the quickest first."""
     survivors: tuple[str, ...] = ()
+    place: Place | None = Place.LOGS
 
 
 def find_quorum_problem(facts: Facts) -> Iterator[Problem]:
@@ -94,7 +95,7 @@ def _add_advice(problem: Problem, advice: QuorumAdvice) -> Problem:
         next_step=advice.action,
         caution=f"Do not restart {survivors}: that delays recovery." if advice.survivors else None,
         command=advice.command,
-        place=advice.code.place,
+        place=advice.place,
     )
 
 
@@ -178,8 +179,12 @@ def _advise_on_restoring(
     known = find_cause(first.pod, first.state, facts) if first.pod is not None else None
     needed = tuple(voter.name for voter in to_restore)
     action = f"bring back {join_names(needed)}."
-    if known is None or known.next_step is None:  # Otherwise the member's own problem has a better remedy.
+    command = known.command if known is not None else None
+    place = None
+    if command is None:  # Otherwise the member's own problem has a better remedy.
         action += f" {capitalize_first(describe_remedy(first, facts))}"
+        command = format_inspect_command(first, facts)
+        place = first.state.place
     if is_electing:
         cause += f"; {join_names(survivors)} are electing a leader, or cannot reach each other"
         action += f" If there is no leader in 30s, also {NETWORK_CHECK}"
@@ -188,7 +193,8 @@ def _advise_on_restoring(
         code=first.state,
         cause=cause,
         action=action,
-        command=format_inspect_command(first, facts),
+        command=command,
+        place=place,
         down=tuple(voter.name for voter in down),
         to_restore=needed,
         survivors=survivors,
