@@ -127,7 +127,7 @@ async def test_advice_quotes_the_error_of_the_crashed_member(tmp_path):
         await wait_for_paint(pilot)
         world.clock.advance(FIRST_LOOKUP_DELAY)
         world.poll(DOWN, LOOKING, DOWN)
-        await wait_until(pilot, lambda: "No space left on device" in "".join(read_screen(pilot).splitlines()[:7]))
+        await wait_until(pilot, lambda: "No space left on device" in read_screen(pilot).partition("1 Ensemble")[0])
 
 
 async def test_banner_quotes_a_crashed_member_while_there_is_a_quorum(tmp_path):

@@ -25,6 +25,8 @@ MAX_SENTENCE_LINES = 3
 MIN_MESSAGE_WIDTH = 48
 """The cells that a message gets before its start time is shown."""
 MIN_WRAP_WIDTH = 20
+MIN_WRAP_HEIGHT = 23
+"""On a lower screen, a wrapped message would push members and nodes out of their panes."""
 
 SEVERITY_MARKS = {
     Severity.CRITICAL: ("✗", Tone.BLOCKED),
@@ -39,7 +41,7 @@ def build_key_part(suggestion: KeySuggestion) -> StatusPart:
 
 
 def build_alert_lines(
-    alerts: Sequence[DatedAlert], *, width: int, names: ShortNames, show_keys: bool
+    alerts: Sequence[DatedAlert], *, width: int, screen_height: int, names: ShortNames, show_keys: bool
 ) -> list[StatusLine]:
     """Build the worst alerts, with advice on a lost quorum and one quote from a log, and count the rest."""
     lines: list[StatusLine] = []
@@ -47,7 +49,9 @@ def build_alert_lines(
     has_quote = False
     for dated in alerts[:MAX_ALERTS]:
         is_worst = shown == 0
-        message = _build_message(dated, width, names, show_key=show_keys and is_worst)
+        message = _build_message(
+            dated, width, names, show_key=show_keys and is_worst, has_room=screen_height >= MIN_WRAP_HEIGHT
+        )
         if not is_worst and len(lines) + len(message) > MAX_LINES:
             break
         lines += message
@@ -69,7 +73,9 @@ def build_alert_lines(
     return lines
 
 
-def _build_message(dated: DatedAlert, width: int, names: ShortNames, *, show_key: bool) -> list[StatusLine]:
+def _build_message(
+    dated: DatedAlert, width: int, names: ShortNames, *, show_key: bool, has_room: bool
+) -> list[StatusLine]:
     alert = dated.alert
     sign, tone = SEVERITY_MARKS[alert.severity]
     text = sanitize(f"{sign} {alert.message}")
@@ -84,7 +90,7 @@ def _build_message(dated: DatedAlert, width: int, names: ShortNames, *, show_key
     problem = alert.problem
     # The advice explains a problem of the quorum, and a run explains its own members.
     is_explained_here = problem is not None and problem.code not in QUORUM_CODES and problem.place is not Place.RUN
-    can_wrap = (alert.show_in_full or is_explained_here) and available >= MIN_WRAP_WIDTH
+    can_wrap = (alert.show_in_full or (is_explained_here and has_room)) and available >= MIN_WRAP_WIDTH
     if not can_wrap:
         return [_build_line(text, tone, right)]
 

@@ -17,7 +17,7 @@ from zktui.tui.ensemble.alerts import KeySuggestion, RunActivity, date_alerts, f
 from zktui.tui.ensemble.health_bar import HealthLine, format_voter_count, get_health_mark
 from zktui.tui.ensemble.pdb import budgets_unknown_reason, build_allowed_part, build_tolerance_span
 from zktui.tui.support import timezone
-from zktui.tui.support.app_access import get_context_names, get_short_names
+from zktui.tui.support.app_access import get_app, get_context_names, get_short_names
 from zktui.tui.support.first_seen import FirstSeenTracker
 from zktui.tui.support.run_attention import describe_work
 from zktui.tui.support.text import Span
@@ -227,6 +227,10 @@ class Banner(StatusBar):
             alert_shows_key = bool(alerts) and alerts[0].alert.suggestion is KeySuggestion.ENSEMBLES
             lines.append(_build_health_line(view, ensemble, show_key=has_keys and not alert_shows_key))
         lines += build_alert_lines(
-            alerts, width=self.content_size.width, names=get_short_names(self), show_keys=has_keys
+            alerts,
+            width=self.content_size.width,
+            screen_height=get_app(self).size.height,
+            names=get_short_names(self),
+            show_keys=has_keys,
         )
         self.show(*lines)
