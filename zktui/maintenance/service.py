@@ -384,7 +384,9 @@ class MaintenanceService:
         state = await self._loader.load_for_abandon(leased)
         return self._launch(state)
 
-    async def remediate(self, action: Action, confirmation: str = "") -> str:
+    async def remediate(
+        self, action: Action, confirmation: str = "", acknowledged: frozenset[str] = frozenset()
+    ) -> str:
         """Carry out a finding's action outside a run, and return a one-sentence summary.
 
         It uses a fresh snapshot, and journals each change before sending it. Raise `ReadOnlyError`,
@@ -394,7 +396,15 @@ class MaintenanceService:
         ensembles = tuple(e.ensemble for e in self._view().ensembles)
         with closing(self._open_action_journal()) as journal:
             return await run_remediation(
-                self._cluster, self._members, self._clock, journal, ensembles, action, confirmation, self.holder
+                self._cluster,
+                self._members,
+                self._clock,
+                journal,
+                ensembles,
+                action,
+                confirmation,
+                self.holder,
+                acknowledged,
             )
 
     async def set_cordon(self, node: Node, *, unschedulable: bool, only_run_id: str = "") -> str:

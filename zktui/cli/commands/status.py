@@ -11,6 +11,10 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 HELP = "show each ensemble's quorum, members, PDBs and problems"
+MORE = (
+    "It reports only what needs no wait. `zktui check` measures the rest, such as slow disks, slow requests, pauses "
+    "and refused clients."
+)
 EXAMPLES = ("  # Show the ensembles in the current namespace", "-n zk -o json  # Print namespace zk as JSON")
 
 

@@ -118,7 +118,12 @@ def _build_check_json(check: Check) -> dict[str, JsonValue]:
         "title": check.title,
         "result": check.result.value,
         "evidence": [{"member": e.member or None, "result": e.result.value, "message": e.text} for e in check.evidence],
-        "advice": f"{check.advice} {check.revert_note}".rstrip(),
+        "advice": _format_advice(check),
         "patch": list(check.fix_commands),
         "byHand": check.manual_command or None,
     }
+
+
+def _format_advice(check: Check) -> str:
+    command = None if check.next_command is None else f"Run: {check.next_command}"
+    return " ".join(filter(None, (check.advice, check.revert_note, command)))

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
@@ -9,13 +12,17 @@ from msgspec import Struct
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.select_ensemble import select_ensemble
+from zktui.cli.handlers.status import FIRST_POLL_TIMEOUT, is_synced
+from zktui.cli.handlers.status_json import build_problem_document
 from zktui.core.cache.view import EnsembleView
+from zktui.core.diagnosis.problem import Problem
 from zktui.core.logs.parser import parse_log_line
 from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.logs.incident.collect import IncidentEvidence, collect_evidence
 from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.incident.summary import build_summary_document
 from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
+from zktui.monitoring.current_problems import measure_problems
 from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK, UsageError
 from zktui.util.text import format_count, sanitize
@@ -54,11 +61,17 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
         raise UsageError(f"--since: {error}.") from None
 
     view = await select_ensemble(session)
-    evidence = await collect_evidence(session.incident_sources, view, since, until)
+    evidence, _ = await asyncio.gather(
+        collect_evidence(session.incident_sources, view, since, until), _wait_for_polls(session)
+    )
+    # This comes last, because reading long logs delays the polls.
+    problems = await measure_problems(session, view.key)
+    view = session.store.get_view().get_ensemble(view.key) or view
+
     if request.output == "json":
-        echo_json(_encode_incident(view, evidence, since=since, until=until), indent=2)
+        echo_json(_encode_incident(view, evidence, problems, since=since, until=until), indent=2)
     else:
-        echo(_format_incident(view, evidence, request, since=since, until=until))
+        echo(_format_incident(view, evidence, problems, request, since=since, until=until))
 
     for problem in evidence.missing:
         warn(f"The timeline is incomplete. Cannot read {sanitize(problem).rstrip('.')}.")
@@ -67,8 +80,19 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
     return EXIT_FAILED if evidence.missing else EXIT_OK
 
 
+async def _wait_for_polls(session: Session) -> None:
+    with suppress(TimeoutError):
+        await session.store.wait_for(is_synced, FIRST_POLL_TIMEOUT)
+
+
 def _format_incident(
-    view: EnsembleView, evidence: IncidentEvidence, request: IncidentRequest, *, since: float, until: float
+    view: EnsembleView,
+    evidence: IncidentEvidence,
+    problems: Sequence[Problem],
+    request: IncidentRequest,
+    *,
+    since: float,
+    until: float,
 ) -> str:
     stamp_formatter = StampFormatter(utc=request.utc)
 
@@ -79,7 +103,7 @@ def _format_incident(
     events = evidence.timeline
     name = sanitize(f"{view.ensemble.namespace}/{view.ensemble.name}")
     rows = [
-        format_document(build_summary_document(view, evidence, format_time)),
+        format_document(build_summary_document(view, evidence, format_time, problems)),
         "",
         f"Timeline of {name} from {format_time(since)} to {format_time(until)}: {format_count(len(events), 'event')}",
     ]
@@ -110,7 +134,7 @@ def _format_log_lines(event: IncidentEvent, limit: int, stamp_formatter: StampFo
 
 
 def _encode_incident(
-    view: EnsembleView, evidence: IncidentEvidence, *, since: float, until: float
+    view: EnsembleView, evidence: IncidentEvidence, problems: Sequence[Problem], *, since: float, until: float
 ) -> dict[str, JsonValue]:
     return {
         "apiVersion": "zktui/v1",
@@ -119,6 +143,7 @@ def _encode_incident(
         "name": view.ensemble.name,
         "since": format_log_stamp(since),
         "until": format_log_stamp(until),
+        "problems": [build_problem_document(problem) for problem in problems],
         "events": [_encode_event(event) for event in evidence.timeline],
         "missing": [*evidence.missing],
         "notes": [*evidence.notes],

@@ -9,6 +9,7 @@ import signal
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
+from typing import NamedTuple
 
 from zktui.cli.handlers.console import handle_interrupts, read_line
 from zktui.cli.handlers.output import echo
@@ -19,12 +20,14 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
 from zktui.core.diagnosis.problem import Problem, SubjectKind, drop_repetitions
 from zktui.core.diagnosis.rules.quorum_loss import QUORUM_CODES
+from zktui.core.health.monitor import HealthMonitor
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.monitoring.activity import READ_TIMEOUT
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.monitoring.other_runs import RunScanner
 from zktui.session import Session
 from zktui.util.errors import EXIT_INTERRUPTED, EXIT_OK
+from zktui.util.structs import replace
 from zktui.util.text import capitalize_first, format_time, sanitize, to_sentence
 
 POLL_INTERVAL = 1.0
@@ -101,16 +104,24 @@ def _describe_member(member: Member, now: float) -> str:
     return f"Member {pod.namespace}/{pod.name}: {role.label}, {state}, on {node}."
 
 
+class _SeenProblem(NamedTuple):
+    due: float
+    """When it has lasted long enough to be printed."""
+    figure: str | None
+    """The figure with which it was printed, so that a new measurement does not print it again."""
+
+
 class PlainShell:
     """Prints changes of the cluster, and runs each input line as a zktui command in a child process."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
         self._printed = set[str]()
-        self._problems_due: dict[tuple[EnsembleKey, str], float] = {}
+        self._seen: dict[tuple[EnsembleKey, str], _SeenProblem] = {}
         self._troubled = set[EnsembleKey]()
         """The ensembles for which a problem was printed, and not yet that it has cleared."""
         self._lookups = MemberLookups(session)
+        self._health_monitor = HealthMonitor(session.members, session.cluster, session.clock)
         self._run_scanner = RunScanner(session)
         self._child: asyncio.subprocess.Process | None = None
         self._interrupted = False
@@ -133,6 +144,7 @@ class PlainShell:
         finally:
             scans.cancel()
             await self._lookups.close()
+            await self._health_monitor.close()
             with suppress(asyncio.CancelledError):
                 await scans
 
@@ -174,7 +186,8 @@ class PlainShell:
 
     def _print_changes(self, prefix: str) -> None:
         view = self._session.store.rebuild_view()
-        diagnosis = diagnose_all(view, self._lookups.update(view), self._run_scanner.activity)
+        healths = self._health_monitor.update(view)
+        diagnosis = diagnose_all(view, self._lookups.update(view), self._run_scanner.activity, healths)
         lasting = self._drop_brief_problems(diagnosis, view.at)
 
         sentences = list(describe_cluster(view, lasting))
@@ -191,14 +204,19 @@ class PlainShell:
 
     def _drop_brief_problems(self, diagnosis: Diagnosis, now: float) -> Diagnosis:
         """Return the problems that have lasted, or all of them if the whole state is being printed."""
-        earlier = self._problems_due
-        self._problems_due = {}
+        earlier = self._seen
+        self._seen = {}
         lasting: dict[EnsembleKey, tuple[Problem, ...]] = {}
         for key, problems in diagnosis.items():
+            shown: list[Problem] = []
             for problem in problems:
-                due = earlier.get((key, problem.message), now + PROBLEM_DELAY)
-                self._problems_due[key, problem.message] = due if self._printed else now
-            lasting[key] = tuple(problem for problem in problems if now >= self._problems_due[key, problem.message])
+                seen = _SeenProblem(now, problem.figure)
+                if self._printed:
+                    seen = earlier.get((key, problem.stable_message), seen._replace(due=now + PROBLEM_DELAY))
+                self._seen[key, problem.stable_message] = seen
+                if now >= seen.due:
+                    shown.append(replace(problem, figure=seen.figure))
+            lasting[key] = tuple(shown)
         return lasting
 
     def _on_interrupt(self, signum: signal.Signals) -> None:

@@ -22,6 +22,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive, resolve_vot
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.monitoring.activity import Leases, read_activity, read_leases
 from zktui.monitoring.member_lookups import MemberLookups
+from zktui.monitoring.quick_health import read_quick_health
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -107,9 +108,9 @@ async def _read_leases_early(session: Session) -> Leases:
 
 async def _read_diagnosis(session: Session, view: ClusterView, early_leases: Leases) -> Diagnosis:
     late_leases = await read_leases(session, _list_namespaces(view) - early_leases.keys())
-    lookups = await MemberLookups(session).read(view)
+    lookups, healths = await asyncio.gather(MemberLookups(session).read(view), read_quick_health(session, view))
     activity = await read_activity(session, view, {**early_leases, **late_leases})
-    return diagnose_all(view, lookups, activity)
+    return diagnose_all(view, lookups, activity, healths)
 
 
 def _list_namespaces(view: ClusterView) -> set[str]:

@@ -8,7 +8,8 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.causes import NODE_NOT_READY
 from zktui.core.diagnosis.facts import NO_ACTIVITY, Activity, Facts, Lookup
 from zktui.core.diagnosis.problem import Problem
-from zktui.core.diagnosis.rules import activity, members, quorum_loss, topology
+from zktui.core.diagnosis.rules import activity, clients, data, members, quorum_loss, topology
+from zktui.core.health.model import UNMEASURED, Health
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.util.structs import replace
 
@@ -17,9 +18,11 @@ Diagnosis = Mapping[EnsembleKey, tuple[Problem, ...]]
 RULES: tuple[Callable[[Facts], Iterable[Problem]], ...] = (
     quorum_loss.find_quorum_problem,
     topology.find_separate_data,
+    data.find_data_problems,
     members.find_missing_members,
     members.find_down_members,
     members.find_restarting_members,
+    clients.find_client_problems,
     members.find_failing_sidecars,
     topology.find_voter_conflicts,
     topology.find_unlisted_servers,
@@ -38,8 +41,18 @@ def diagnose(facts: Facts) -> tuple[Problem, ...]:
     return tuple(sorted(problems, key=lambda problem: problem.severity.rank))
 
 
-def diagnose_all(view: ClusterView, lookups: Sequence[Lookup] = (), activity: Activity = NO_ACTIVITY) -> Diagnosis:
-    return {ensemble.key: diagnose(Facts.from_view(view, ensemble, lookups, activity)) for ensemble in view.ensembles}
+def diagnose_all(
+    view: ClusterView,
+    lookups: Sequence[Lookup] = (),
+    activity: Activity = NO_ACTIVITY,
+    healths: Mapping[EnsembleKey, Health] | None = None,
+) -> Diagnosis:
+    diagnosis: dict[EnsembleKey, tuple[Problem, ...]] = {}
+    for ensemble in view.ensembles:
+        facts = Facts.from_view(view, ensemble, lookups, activity)
+        health = (healths or {}).get(ensemble.key, UNMEASURED)
+        diagnosis[ensemble.key] = diagnose(replace(facts, health=health))
+    return diagnosis
 
 
 def explain_members(facts: Facts) -> list[Problem]:

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.health.model import UNMEASURED, Health
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.events import ObservedEvent
 from zktui.core.kube.objects import Node, Pod
@@ -94,6 +95,7 @@ class Facts(Struct, frozen=True, kw_only=True):
     are_budgets_known: bool = False
     lookups: Sequence[Lookup] = ()
     activity: Activity = NO_ACTIVITY
+    health: Health = UNMEASURED
     only_nodes: Mapping[str, str] = {}
     """By pod UID, the only node that fits a pod, where a run's plan knows that."""
 

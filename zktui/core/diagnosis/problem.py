@@ -36,6 +36,7 @@ class Place(enum.Enum):
     RUN = enum.auto()
     NODES = enum.auto()
     LOGS = enum.auto()
+    DASHBOARD = enum.auto()
 
 
 class Cause(Struct, frozen=True):
@@ -59,6 +60,8 @@ class Problem(Struct, frozen=True, kw_only=True):
     """The name of the ensemble, member or other `kind` of object that has the problem."""
     summary: str
     """A sentence without its period. That of a member starts with the member's name."""
+    figure: str | None = None
+    """What was measured. Unlike the summary, it changes while the problem lasts."""
     next_step: str
     """What to do, in words that follow "Next:"."""
     command: str | None = None
@@ -73,6 +76,11 @@ class Problem(Struct, frozen=True, kw_only=True):
 
     @property
     def message(self) -> str:
+        return self.stable_message if self.figure is None else f"{self.stable_message}: {self.figure}"
+
+    @property
+    def stable_message(self) -> str:
+        """The message without its figure."""
         return self.summary if self.cause is None else f"{self.summary}: {self.cause.text}"
 
     @property

@@ -141,6 +141,10 @@ class MemberClient(Protocol):
         """List the member's connections that have a session. It fails as `read_counters` does."""
         ...
 
+    async def read_connection_limit(self, ensemble: Ensemble, pod: Pod, timeout: float = 2.0) -> int | None:
+        """Return the member's `maxClientCnxns`, which is 0 without a limit, or None if it is unknown. Never raises."""
+        ...
+
 
 class FourLetterClient(Protocol):
     async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import time
 from typing import NamedTuple, Protocol
 
@@ -10,6 +11,8 @@ from zktui.core.kube.objects import Pod
 
 CACHE_TTL = 60.0
 """Seconds after which an address is looked up again, because another pod may have it by then."""
+_IPV6_COLONS = 7
+"""Java writes all eight groups of an IPv6 address, and before version 14 appends the port without brackets."""
 
 
 class PodLocator(Protocol):
@@ -24,7 +27,7 @@ class _Lookup(NamedTuple):
 
 
 class ClientPods:
-    """Maps a client's `IP:PORT` to its pod's `NAMESPACE/NAME`, or to "". A lookup scans all pods of the cluster."""
+    """Maps a client's `IP` or `IP:PORT` to its pod's `NAMESPACE/NAME`, or to "". A lookup scans all pods."""
 
     def __init__(self, cluster: PodLocator) -> None:
         self._cluster = cluster
@@ -34,15 +37,15 @@ class ClientPods:
 
     def get_name(self, address: str) -> str:
         """Return the result of an earlier lookup."""
-        lookup = self._lookups.get(_get_ip(address))
+        lookup = self._lookups.get(get_ip(address))
         return lookup.name if lookup is not None else ""
 
     def is_due(self, address: str) -> bool:
-        lookup = self._lookups.get(_get_ip(address))
+        lookup = self._lookups.get(get_ip(address))
         return lookup is None or time.monotonic() - lookup.at > CACHE_TTL
 
     async def look_up(self, address: str) -> str:
-        ip = _get_ip(address)
+        ip = get_ip(address)
         if address and self.is_due(address):
             name = await self._read_name(ip)
             now = time.monotonic()
@@ -60,5 +63,22 @@ class ClientPods:
         return f"{pods[0].namespace}/{pods[0].name}" if len(pods) == 1 else ""
 
 
-def _get_ip(address: str) -> str:
+def get_ip(address: str) -> str:
+    """Return the IP address of `IP:PORT`. An IP address without a port stays as it is."""
+    if _parse_ip(address) is not None and address.count(":") in (0, _IPV6_COLONS):
+        return address
     return address.rpartition(":")[0].strip("[]")
+
+
+def is_loopback(ip: str) -> bool:
+    parsed = _parse_ip(ip)
+    if isinstance(parsed, ipaddress.IPv6Address):
+        parsed = parsed.ipv4_mapped or parsed
+    return parsed is not None and parsed.is_loopback
+
+
+def _parse_ip(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+    try:
+        return ipaddress.ip_address(text)
+    except ValueError:
+        return None

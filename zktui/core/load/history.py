@@ -73,6 +73,12 @@ class LoadHistory:
         members = (member for member in self.ensemble.members if member.report.requests and not member.replaced)
         return [(member, self._servers[member.pod.name].meter) for member in members]
 
+    def list_measured(self) -> list[tuple[Member, MemberMeter]]:
+        """Return the serving members, and those whose last poll has timed out, as it does in a pause."""
+        members = (member for member in self.ensemble.members if not member.replaced)
+        measured = (member for member in members if member.report.requests or member.report.has_timed_out)
+        return [(member, self._servers[member.pod.name].meter) for member in measured]
+
     def has_silent_leader(self, now: float) -> bool:
         """Return whether members still follow a leader that neither they nor zktui get an answer from."""
         members = self.ensemble.members

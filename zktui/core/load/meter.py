@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from zktui.core.interfaces import NoResponse, Rejection, Reply
 from zktui.core.load.model import MemberLoad
+from zktui.core.load.recent import PollTime, RecentPolls, RecentReadings
 from zktui.core.zookeeper.metrics import ServerMetrics, WorkCounters
 from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
 
@@ -79,7 +80,11 @@ class MemberMeter:
         self._busy_until = -math.inf
         self._sessions_before = 0
         """zktui's sessions before the oldest poll. Those that it counted may still have been opening."""
+        self.recent = RecentReadings()
+        self.poll_times = RecentPolls()
         self.connections: int | None = None
+        self.can_report_metrics = True
+        """False while the server has neither `mntr` nor an AdminServer."""
         self.missing_source = ""
         """What to enable, if the server has no counters."""
         self.error = ""
@@ -89,9 +94,17 @@ class MemberMeter:
 
     def add_report(self, report: MemberReport) -> None:
         """Take a reply to `srvr`. One that was taken before is ignored."""
-        count = report.requests
         if report.mode is ServerMode.LOOKING:
             self._reset(report.at)
+        self._add_poll(report)
+        self.poll_times.add(report)
+
+        detail = report.detail
+        if detail is not None and detail.metrics is not None and detail.at >= self._reset_at:
+            self.recent.add(detail.at, detail.metrics)
+
+    def _add_poll(self, report: MemberReport) -> None:
+        count = report.requests
         if count is None or report.zxid is None or count.at <= self.polled_at:
             return
 
@@ -105,7 +118,7 @@ class MemberMeter:
             own_sessions=count.own_sessions,
         )
         if self._polls and not _continues(self._polls[-1], poll):
-            self._reset(poll.at)
+            self._reset(report.at)
         self._polls.append(poll)
         while poll.at - self._polls[0].at > BUSY_SECONDS:
             self._sessions_before = self._polls.popleft().own_sessions
@@ -117,16 +130,29 @@ class MemberMeter:
         if self._has_new_work():
             self._busy_until = poll.at + BUSY_SECONDS
 
-    def add_counters(self, reply: Reply[ServerMetrics]) -> None:
+    def add_counters(self, reply: Reply[ServerMetrics], now: float) -> None:
+        """Take a reply to `mntr` or `monitor` that has just arrived."""
         self.error = ""
+        self.can_report_metrics = not isinstance(reply, Rejection)
         if isinstance(reply, Rejection):
-            self.missing_source = reply.message
-        elif isinstance(reply, NoResponse):
+            self._note_missing_source(reply.message)
+            return
+
+        self.poll_times.transfers.append(PollTime(reply.at, now - reply.at))
+        if isinstance(reply, NoResponse):
             self.error = reply.error
-        elif reply.value.work is not None:
+            return
+
+        if reply.at >= self._reset_at:
+            self.recent.add(reply.at, reply.value)
+        if reply.value.work is not None:
             self._add_reading(_Reading(reply.at, reply.value.work, reply.value.uptime or 0))
         elif not self._has_had_counters:  # Otherwise the reply was cut short.
-            self.missing_source = NO_PROVIDER_ADVICE
+            self._note_missing_source(NO_PROVIDER_ADVICE)
+
+    def _note_missing_source(self, advice: str) -> None:
+        if self.missing_source != OLD_VERSION_ADVICE:
+            self.missing_source = advice
 
     def _add_reading(self, reading: _Reading) -> None:
         self.missing_source = ""
@@ -139,6 +165,12 @@ class MemberMeter:
 
     def _reset(self, at: float) -> None:
         self._polls.clear()
+        self.forget_readings(at)
+
+    def forget_readings(self, at: float) -> None:
+        """Drop the counters and the poll times, and ignore the counters that were read before this time."""
+        self.recent = RecentReadings()
+        self.poll_times = RecentPolls()
         self._reading = None
         self._interval = None
         self._reset_at = at
@@ -148,6 +180,12 @@ class MemberMeter:
     @property
     def polled_at(self) -> float:
         return self._polls[-1].at if self._polls else self._reset_at
+
+    @property
+    def read_at(self) -> float:
+        """When the counters were last read, or asked for in vain."""
+        reads = (self.recent.readings, self.poll_times.transfers)
+        return max((entries[-1].at for entries in reads if entries), default=-math.inf)
 
     @property
     def may_be_stalled(self) -> bool:

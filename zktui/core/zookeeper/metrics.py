@@ -51,9 +51,15 @@ class WorkCounters(Struct, frozen=True, kw_only=True):
 
 
 class ServerMetrics(Struct, frozen=True, kw_only=True):
-    """A whole reply to `mntr`, or to the AdminServer's `monitor`. A field is None if it was not reported."""
+    """A reply to `mntr`, or to the AdminServer's `monitor`. A field is None if it was not reported."""
 
     work: WorkCounters | None = None
+    fsyncs: Timing | None = None
+    """As in `work`, which the part of the reply that a poll reads does not complete."""
+    refused_connections: int | None = None
+    """The connections that were refused for `maxClientCnxns`, `maxCnxns` or throttling."""
+    expired_sessions: int | None = None
+    digest_mismatches: int | None = None
     uptime: int | None = None
     """The milliseconds since the server last joined a quorum."""
     global_sessions: int | None = None

@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import OwnerReference, Pod, PodKey, StatefulSet
 from zktui.core.kube.owners import owns_pod
-from zktui.core.zookeeper.metrics import RequestCount
+from zktui.core.zookeeper.metrics import RequestCount, ServerMetrics
 from zktui.core.zookeeper.server_address import host_matches_pod
 from zktui.core.zookeeper.timing import DEFAULT_INIT_LIMIT, DEFAULT_SYNC_LIMIT, DEFAULT_TICK_TIME, ServerTiming
 from zktui.util.structs import replace
@@ -89,6 +89,10 @@ class MemberDetail(Struct, frozen=True):
     """The open sessions that exist only on this server, with `localSessionsEnabled`."""
     leader_uptime: int | None = None
     """The milliseconds for which this server has led. ZooKeeper 3.6 and later."""
+    metrics: ServerMetrics | None = None
+    """The counters in the same reply, which are the only reading of an idle server."""
+    at: float = float("-inf")
+    """When `metrics` was read. Later reports repeat a detail."""
 
 
 class MemberReport(Struct, frozen=True):

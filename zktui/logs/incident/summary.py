@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 
 from zktui.core.cache.view import EnsembleView
+from zktui.core.diagnosis.problem import Problem, Severity, drop_repetitions
 from zktui.core.zookeeper.log_quote import iter_quote_blocks
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.logs.incident.collect import IncidentEvidence
@@ -20,7 +21,9 @@ MAX_PROBLEMS = 4
 MAX_EXITS = 6
 
 
-def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, format_time: TimeFormatter) -> Document:
+def build_summary_document(
+    view: EnsembleView, evidence: IncidentEvidence, format_time: TimeFormatter, problems_now: Sequence[Problem] = ()
+) -> Document:
     """Summarize what happened, to which members, when and for how long. Its length is bounded."""
     members = {member.pod.name for member in view.members}
     # A maintenance also evicts pods that have nothing to do with the ensemble.
@@ -30,8 +33,10 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
     problems = _group_problems(severe)
     exits = [_describe_exit(event) for event in severe if event.kind == EXIT_KIND]
 
-    # The gaps and the quotes come first, because a small screen shows only a few rows.
-    rows: list[tuple[str, Text]] = []
+    current = [problem for problem in drop_repetitions(problems_now) if problem.severity is not Severity.INFO]
+
+    # The present, the gaps and the quotes come first, because a small screen shows only a few rows.
+    rows = list(_iter_current_rows(current))
     if evidence.missing:
         rows.append(("Incomplete", Styled(f"Cannot read {summarize_names(evidence.missing, 1)}", TextStyle.BAD)))
     rows += _iter_quote_rows(evidence)
@@ -58,9 +63,18 @@ def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, forma
         _describe_cause(exits, list(problems)),
         has_events=bool(severe),
         evidence=evidence,
+        current=current,
     )
     fields = Fields(tuple(rows)) if rows else None
     return (build_section("", Paragraph(headline), fields),)
+
+
+def _iter_current_rows(problems: Sequence[Problem]) -> Iterator[tuple[str, Text]]:
+    for problem in problems[:MAX_PROBLEMS]:
+        style = TextStyle.BAD if problem.severity is Severity.CRITICAL else TextStyle.WARNING
+        yield "Now", Styled(problem.message, style)
+    if len(problems) > MAX_PROBLEMS:
+        yield "Now", format_count(len(problems) - MAX_PROBLEMS, "more problem")
 
 
 def _describe_exit(event: IncidentEvent) -> str:
@@ -125,6 +139,7 @@ def _build_headline(
     *,
     has_events: bool,
     evidence: IncidentEvidence,
+    current: Sequence[Problem],
 ) -> Styled:
     sentences = list(_iter_loss_sentences(view, losses))
     style = TextStyle.BAD if sentences else TextStyle.WARNING
@@ -138,6 +153,8 @@ def _build_headline(
 
     if has_events:
         return Styled("A member lost its connection to the leader.", style)
+    if current:
+        return Styled(f"The ensemble has {format_count(len(current), 'problem')} now.", style)
     if evidence.missing:
         return Styled("No incident found, but some sources could not be read.", style)
     if evidence.quiet_members:

@@ -1,16 +1,35 @@
-"""The check that a member with the only copy of the data still has it after its move."""
+"""The checks that a member has its data after its move: that of the others, or its own if it is the only copy."""
 
 from __future__ import annotations
 
 from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.gates.data_loss import is_loss_accepted, is_only_copy
-from zktui.maintenance.model.run import PodRun, PodStep
+from zktui.maintenance.gates.member_health import describe_ending, find_difference
+from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.recreation import find_successors
 from zktui.maintenance.state.run_state import StepContext
+
+
+def fail_if_data_differs(ctx: StepContext) -> None:
+    """End the run if a member is to be evicted or to rejoin, and its ensemble's data differs. No wait would mend that.
+
+    A node that is being maintained is uncordoned first.
+    """
+    node = ctx.run.node
+    if node is None or node.step in (NodeStep.HOLD, NodeStep.UNCORDON) or ctx.state.start.abandoning:
+        return
+
+    for pod in node.pods:
+        ensemble = ctx.state.get_ensemble(pod.ensemble)
+        if ensemble is None or not (pod.step.awaits_eviction or pod.step is PodStep.SCHEDULED):
+            continue
+        if comparison := find_difference(ctx.snapshot, ensemble):
+            fail_run(ctx, DATA_DIFFERS, describe_ending(ensemble, comparison))
 
 
 def check_data(ctx: StepContext) -> None:

@@ -14,8 +14,10 @@ from zktui.core.diagnosis.lookups import LookupMonitor, LookupReader
 from zktui.core.diagnosis.suspects import find_suspects
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient
 from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.data_comparison import DataComparison
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_shared_gates
+from zktui.maintenance.gates.member_health import find_difference
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import Options
@@ -61,6 +63,8 @@ class MemberMonitor:
         self.ensemble = ensemble
         """The ensemble, with its StatefulSet and its servers' timing as they were last read."""
         self.snapshot = ClusterSnapshot(clock.now(), clock.timestamp())
+        self.compares_data = True
+        """Whether a member has rejoined only once its data has been compared with that of the others."""
 
     async def poll(
         self,
@@ -80,6 +84,7 @@ class MemberMonitor:
             leaders=self._leaders,
             caught_up=frozenset(self._stable_periods),
             sync_uids=self._unproven,
+            compares_data=self.compares_data,
             storage_max_age=storage_max_age,
             moving_nodes=moving_nodes,
         )
@@ -145,6 +150,11 @@ class MemberMonitor:
     def add_causes(self, message: str) -> str:
         """Return the message, followed by the causes that were known at the latest poll."""
         return ". ".join((message, *self._causes))
+
+    @property
+    def difference(self) -> DataComparison | None:
+        """The comparison that has proven that the members have different data, if any."""
+        return find_difference(self.snapshot, self.ensemble)
 
     def find_pod(self, name: str) -> Pod | None:
         return next((pod for pod in self.snapshot.get_member_pods(self.ensemble) if pod.name == name), None)

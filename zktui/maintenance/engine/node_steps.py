@@ -649,7 +649,10 @@ def _wait_for_rejoin(ctx: StepContext, pending: list[PodRun]) -> None:
 def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
     """Offer to discard the data of a member whose volume is bound to a permanently lost node."""
     observed = find_pod(ctx.snapshot, pod.successor.uid, ctx.node.name) if pod.successor is not None else None
-    action = find_discard_action(observed, ctx.snapshot) if observed is not None else None
+    ensemble = ctx.state.get_ensemble(pod.ensemble)
+    action = None
+    if observed is not None and ensemble is not None:
+        action = find_discard_action(observed, ctx.snapshot, ensemble)
 
     gates: tuple[Gate, ...] = ()
     if action is not None:

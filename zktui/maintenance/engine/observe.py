@@ -19,8 +19,8 @@ from zktui.maintenance.engine.unplanned import (
 )
 from zktui.maintenance.gates.down_ensembles import is_waived
 from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
-from zktui.maintenance.gates.phrases import describe_budget, describe_stabilization
-from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
+from zktui.maintenance.gates.phrases import describe_budget, describe_stabilization, describe_sync_state
+from zktui.maintenance.gates.rejoin import find_unsettled_comparison, has_rejoined, not_rejoined_reason, track_members
 from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
@@ -310,12 +310,14 @@ def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: En
 
     period = ctx.state.observed.stable_periods.get(successor.uid)
     stabilization = get_stabilization_period(ctx, ensemble)
+    is_being_compared = find_unsettled_comparison(ctx.snapshot, successor.uid) is not None
     if has_rejoined(ctx.snapshot, ctx.state.observed.stable_periods, successor.uid, stabilization, ctx.now):
         pod = ctx.update_pod(pod.key.uid, step=PodStep.REJOINED, rejoined_at=ctx.now, note="")
-        text = f"{ctx.name_pod(successor)} rejoined, in sync{pod.describe_downtime()}"
+        state = describe_sync_state(is_compared=ctx.run.plan.options.compares_data)
+        text = f"{ctx.name_pod(successor)} rejoined, {state}{pod.describe_downtime()}"
         text += describe_budget(ctx.snapshot, successor)
         ctx.record(JournalKind.REJOINED, text, successor.key, {"was": pod.key.uid})
-    elif period is None or ctx.now - period.since >= stabilization:
+    elif period is None or ctx.now - period.since >= stabilization or is_being_compared:
         ctx.update_pod(pod.key.uid, note=not_rejoined_reason(ctx.snapshot, ensemble, successor, ctx.now))
     else:
         ctx.update_pod(pod.key.uid, note=describe_stabilization(ctx.now - period.since, stabilization))

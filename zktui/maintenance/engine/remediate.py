@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, NoResponse, Rejection, Reply, Success
+from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.engine.evict import build_gate_input
@@ -136,7 +137,10 @@ def _prepare_changes(ctx: StepContext, request: RequestedAction) -> bool:
     action, confirmation = request
     ctx.update_requests(action=None)
     try:
-        changes = plan_remediation(action, confirmation, ctx.snapshot, ctx.state.ensembles, ctx.now, ctx.state.holder)
+        acknowledged = ctx.run.plan.options.acknowledged
+        changes = plan_remediation(
+            action, confirmation, ctx.snapshot, ctx.state.ensembles, ctx.now, ctx.state.holder, acknowledged
+        )
         if needs_quorum(action):
             _require_open_gates(ctx, action)
     except RemediationRejectedError as error:
@@ -203,6 +207,7 @@ async def run_remediation(
     action: Action,
     confirmation: str,
     identity: str,
+    acknowledged: Collection[str] = (),
 ) -> str:
     """Carry out an action outside a run, on a fresh snapshot, and return a one-sentence summary.
 
@@ -224,14 +229,14 @@ async def run_remediation(
         if needs_quorum(action):
             ensemble, _ = find_member(action.target, snapshot, ensembles)
             monitor = MemberMonitor(cluster, members, clock, ensemble)
-            await _wait_for_gates(monitor, leases[ensemble.namespace], action, confirmation, clock)
+            await _wait_for_gates(monitor, leases[ensemble.namespace], action, confirmation, clock, acknowledged)
             snapshot = monitor.snapshot
         elif leases:
             snapshot = await read_snapshot(cluster, members, clock, scope)
 
         own_lease_reads = {namespace: read for namespace, read in snapshot.leases.items() if namespace in leases}
         snapshot = replace(snapshot, leases=own_lease_reads)
-        changes = plan_remediation(action, confirmation, snapshot, ensembles, clock.now(), holder)
+        changes = plan_remediation(action, confirmation, snapshot, ensembles, clock.now(), holder, acknowledged)
         return await _apply_changes(cluster, clock, journal, changes)
     except RemediationRejectedError as error:
         raise RunStartError(f"Nothing was changed: {error}.") from error
@@ -241,17 +246,25 @@ async def run_remediation(
 
 
 async def _wait_for_gates(
-    monitor: MemberMonitor, lease: LeaseLock, action: Action, confirmation: str, clock: Clock
+    monitor: MemberMonitor,
+    lease: LeaseLock,
+    action: Action,
+    confirmation: str,
+    clock: Clock,
+    acknowledged: Collection[str],
 ) -> None:
     """Wait until the member that this repair replaces passes the shared gates.
 
     Raise `RemediationRejectedError` or `RunStartError` if it cannot.
     """
+    monitor.compares_data = DATA_DIFFERS not in acknowledged
+    await monitor.poll(for_gates=False)  # The first snapshot only begins the comparison of the data.
 
     async def read_gates() -> Sequence[Gate]:
         snapshot = await monitor.poll()
         ensembles = (monitor.ensemble,)
-        plan_remediation(action, confirmation, snapshot, ensembles, clock.now())  # fail now if it would be rejected
+        # Fail now if it would be rejected.
+        plan_remediation(action, confirmation, snapshot, ensembles, clock.now(), acknowledged=acknowledged)
         _, pod = find_member(action.target, snapshot, ensembles)
         return monitor.evaluate_gates(pod, options=None, lease=lease)
 

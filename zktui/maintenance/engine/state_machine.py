@@ -32,7 +32,7 @@ from zktui.maintenance.engine import (
 )
 from zktui.maintenance.engine.baseline import track_baseline, track_ready_periods
 from zktui.maintenance.engine.commands import advance_skip, apply_command
-from zktui.maintenance.engine.data_check import check_data
+from zktui.maintenance.engine.data_check import check_data, fail_if_data_differs
 from zktui.maintenance.engine.diagnosis import report_causes
 from zktui.maintenance.engine.finish import close_run, complete_run, end_run, on_released, release_leases, set_outcome
 from zktui.maintenance.engine.node_health import track_health
@@ -143,6 +143,7 @@ def _record_snapshot(ctx: StepContext, event: SnapshotInput) -> None:
     track_heartbeat(ctx)
     observe(ctx)
     report_causes(ctx, event.lookups)
+    fail_if_data_differs(ctx)
 
 
 def _start(ctx: StepContext) -> None:
@@ -266,6 +267,7 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         leaders=frozenset(leader.uid for leader in state.observed.leaders.values()),
         caught_up=frozenset(state.observed.stable_periods),
         sync_uids=list_unproven_successors(ctx) if state.snapshot is not None else frozenset(),
+        compares_data=ctx.run.plan.options.compares_data,
         node_lease=find_node_to_watch(state),
         uncached_node_pods=starts_command,
         statefulsets=True,

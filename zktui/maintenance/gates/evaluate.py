@@ -20,7 +20,7 @@ from zktui.maintenance.gates import phrases, quorum_rule
 from zktui.maintenance.gates.down_ensembles import is_eviction_acknowledged
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.maintenance.gates.no_rollout import check_node_ready, evaluate_no_rollout_gate
-from zktui.maintenance.gates.rejoin import not_rejoined_reason
+from zktui.maintenance.gates.rejoin import find_unsettled_comparison, not_rejoined_reason
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.gates.restart_checks import find_restart_gate
 from zktui.maintenance.gates.schedulable import evaluate_schedulable_gate
@@ -317,6 +317,10 @@ def evaluate_settled_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Po
     """
     name = GateName.SETTLED
     period = request.options.dwell if request.options.dwell is not None else request.ensemble.stabilization_period
+    comparison = snapshot.comparisons.get(request.ensemble.key)
+    if comparison is not None and comparison.is_open and comparison.has_disagreement:
+        return Gate(name, GateStatus.WAITING, "Comparing the members' znode counts, which disagree", snapshot.at)
+
     for moved in request.moved:
         if moved.ensemble_uid == request.ensemble.key.uid and moved.step is not PodStep.REJOINED:
             return _build_unsettled_gate(snapshot, request, moved, period, now)
@@ -395,7 +399,8 @@ def _build_unsettled_gate(
         return _build_pending_gate(snapshot, request, moved, successor)
 
     since = request.stable_since.get(successor.uid)
-    if since is None or (now - since >= period and not successor.ready):
+    is_being_compared = find_unsettled_comparison(snapshot, successor.uid) is not None
+    if since is None or (now - since >= period and not successor.ready) or is_being_compared:
         reason = f"{moved.name} is {not_rejoined_reason(snapshot, request.ensemble, successor, now)}"
         return Gate(name, GateStatus.WAITING, reason, snapshot.at)
 
@@ -411,7 +416,7 @@ def _build_pending_gate(snapshot: ClusterSnapshot, request: GateInput, moved: Mo
         reason += f": {successor.message}"
 
     uncordon = find_uncordon_action(snapshot, request.ensemble, request.node)
-    action = uncordon or find_discard_action(successor, snapshot)
+    action = uncordon or find_discard_action(successor, snapshot, request.ensemble)
     kind = RemedyKind.CONFIRMATION if action is not None and action.confirmation else RemedyKind.CLUSTER_CHANGE
     remedy = action.text if action is not None else f"Free or add capacity for {moved.name}"
     return Gate(

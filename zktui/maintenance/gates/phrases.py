@@ -137,3 +137,8 @@ def describe_budget(snapshot: ClusterSnapshot, pod: Pod | None) -> str:
         return ""
     budgets = find_pod_budgets(pod, snapshot.get_budgets(pod.namespace).value or ())
     return f"; PDB allows {budgets[0].describe_allowed()}" if len(budgets) == 1 else ""
+
+
+def describe_sync_state(*, is_compared: bool) -> str:
+    """Return what is known of a member that has rejoined."""
+    return "in sync" if is_compared else "data not compared"

@@ -1,7 +1,8 @@
 """The single check for whether a member has rejoined, used by maintenance, rollouts, drills and repairs.
 
 A member has rejoined when its pod is Ready and its server has been continuously serving and caught up with the leader
-for the stabilization period. `track_members` folds each snapshot into that history, and `has_rejoined` evaluates it.
+for the stabilization period, and no comparison shows that its data differs. `track_members` folds each snapshot into
+that history, and `has_rejoined` evaluates it.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.data_comparison import DataComparison
 from zktui.core.zookeeper.quorum import is_caught_up
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, Ensemble, Member, MemberReport, ServerMode
 from zktui.maintenance.gates.phrases import describe_mode
@@ -83,7 +85,17 @@ def has_rejoined(
         and report is not None
         and report.is_serving(now)
         and now - period.since >= stabilization
+        and find_unsettled_comparison(snapshot, uid) is None
     )
+
+
+def find_unsettled_comparison(snapshot: ClusterSnapshot, uid: str) -> DataComparison | None:
+    """Return the comparison of this pod's data with the others', if it is open or has proven a difference."""
+    for comparison in snapshot.comparisons.values():
+        is_compared = any(server.pod_uid == uid for server in comparison.servers)
+        if is_compared and (comparison.is_open or comparison.differing):
+            return comparison
+    return None
 
 
 def _describe_unready(pod: Pod) -> str:
@@ -105,6 +117,8 @@ def not_rejoined_reason(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod,
         return "not queried yet"
     if not report.is_serving(now):
         return describe_mode(report, now)
+    if comparison := find_unsettled_comparison(snapshot, pod.uid):
+        return "up, but the data differs" if comparison.differing else "up, and its data is being compared"
 
     leader = snapshot.find_leader(ensemble)
     leader_zxid = leader.zxid if leader else "unknown"

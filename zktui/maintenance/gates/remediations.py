@@ -6,13 +6,15 @@ Each is prepared from a fresh snapshot or rejected with a reason. The sources ar
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod, VolumeClaim
 from zktui.core.kube.pdb import find_pod_budgets
+from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.gates.member_health import describe_difference, find_difference
 from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION, Action, ActionKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.node_filters import can_mount_volume
@@ -45,6 +47,7 @@ def plan_remediation(
     ensembles: Sequence[Ensemble],
     now: float,
     holder: str = "",
+    acknowledged: Collection[str] = (),
 ) -> tuple[Remediation, ...]:
     """Return the changes that carry out the action, in order, or raise `RemediationRejectedError`.
 
@@ -58,7 +61,7 @@ def plan_remediation(
         case ActionKind.IN_SERVICE:
             return _plan_in_service(action.target, snapshot)
         case ActionKind.DISCARD_MEMBER:
-            return _plan_discard(action.target, snapshot, ensembles, now)
+            return _plan_discard(action, snapshot, ensembles, now, acknowledged)
         case ActionKind.CREATE_BUDGET:
             return _plan_budget(action.target, snapshot, ensembles)
         case _:
@@ -125,14 +128,21 @@ def find_stranded_claims(pod: Pod, snapshot: ClusterSnapshot) -> tuple[VolumeCla
     return tuple(stranded)
 
 
-def find_discard_action(pod: Pod, snapshot: ClusterSnapshot) -> Action | None:
+def find_discard_action(pod: Pod, snapshot: ClusterSnapshot, ensemble: Ensemble) -> Action | None:
     """Return the action that discards a member waiting for a permanently lost node, or None for any other pod."""
     claims = find_stranded_claims(pod, snapshot)
     if not claims:
         return None
     names = ", ".join(claim.name for claim in claims)
-    text = f"delete {pod.name} and PVC {names}; the new pod starts empty and resyncs from the leader"
-    return Action(ActionKind.DISCARD_MEMBER, f"{pod.namespace}/{pod.name}", text, pod.name)
+    leader = _find_leader_name(snapshot, ensemble)
+    source = "the leader" if leader is None else f"the leader {leader}"
+    text = f"delete {pod.name} and PVC {names}; the new pod starts empty and copies the data of {source}"
+    return Action(ActionKind.DISCARD_MEMBER, f"{pod.namespace}/{pod.name}", text, pod.name, leader=leader)
+
+
+def _find_leader_name(snapshot: ClusterSnapshot, ensemble: Ensemble) -> str | None:
+    leader = snapshot.find_leader(ensemble)
+    return leader.pod.name if leader is not None else None
 
 
 def find_member(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> tuple[Ensemble, Pod]:
@@ -145,17 +155,35 @@ def find_member(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ense
 
 
 def _plan_discard(
-    target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], now: float
+    action: Action, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], now: float, acknowledged: Collection[str]
 ) -> tuple[Remediation, ...]:
     """Plan the deletion of a member's PVCs and pod. The caller must also check `evaluate_shared_gates`."""
-    ensemble, pod = find_member(target, snapshot, ensembles)
+    ensemble, pod = find_member(action.target, snapshot, ensembles)
     claims = find_stranded_claims(pod, snapshot)
     if not claims:
         raise RemediationRejectedError(
             "no-stranded-volume", f"{pod.name} has no volume that is bound to a deleted node"
         )
     _require_others_serving(pod, snapshot, ensemble, now)
+    _require_accepted_source(action, snapshot, ensemble, acknowledged)
     return (*(DeleteClaim(claim) for claim in claims), DeletePod(pod.key))
+
+
+def _require_accepted_source(
+    action: Action, snapshot: ClusterSnapshot, ensemble: Ensemble, acknowledged: Collection[str]
+) -> None:
+    """A recreated member copies the leader's data, even if that is the damaged copy."""
+    leader = _find_leader_name(snapshot, ensemble)
+    if DATA_DIFFERS in acknowledged:
+        if leader != action.leader:
+            raise RemediationRejectedError("leader-changed", "the leader has changed since this repair was offered")
+    elif comparison := find_difference(snapshot, ensemble):
+        raise RemediationRejectedError(
+            DATA_DIFFERS,
+            f"the new pod would copy the data of {leader or 'the leader'}. "
+            f"{describe_difference(ensemble, comparison)}. "
+            f"To accept this, acknowledge {DATA_DIFFERS} in the review of a node that has a member",
+        )
 
 
 def _require_others_serving(pod: Pod, snapshot: ClusterSnapshot, ensemble: Ensemble, now: float) -> None:

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
+from zktui.core.health.model import UNMEASURED
 from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.quorum import QuorumHealth, evaluate_quorum
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member
 from zktui.maintenance.gates.data_loss import check_data_dirs_known, check_data_loss
 from zktui.maintenance.gates.disk_space import DISK_SPACE_CODE, find_disk_stop, find_disk_warning
+from zktui.maintenance.gates.member_health import find_data_stop, list_health_warnings
 from zktui.maintenance.gates.peer_links import PEER_CONNECTIONS_CODE, find_link_stop, find_link_warning
 from zktui.maintenance.gates.quorum_rule import is_possibly_serving
 from zktui.maintenance.gates.replacement import (
@@ -32,9 +35,12 @@ from zktui.util.structs import replace
 from zktui.util.text import join_names
 
 MISSING_DEPENDENCY_CODE = "missing-dependency"
-RESTART_CODES = frozenset({DISK_SPACE_CODE, PEER_CONNECTIONS_CODE, MISSING_DEPENDENCY_CODE, POD_REJECTED_CODE})
+RESTART_CODES = frozenset(
+    {DATA_DIFFERS, DISK_SPACE_CODE, PEER_CONNECTIONS_CODE, MISSING_DEPENDENCY_CODE, POD_REJECTED_CODE}
+)
 """The stops of a review about restarts. All but the last also close the quorum gate if they arise later."""
 DATA_LOSS_COST = "A restart loses data that no other voter has"
+DATA_DIFFERS_COST = "The members have different data, and a restart can make one with wrong data the leader"
 _UNKNOWN_COST = "The state of the quorum is unknown, so a restart can cause an outage"
 
 
@@ -67,7 +73,8 @@ def check_restart_facts(
         find_unchecked_note(snapshot, ensemble, needed, admissions),
     )
     own_stops = (replace(_to_acknowledge(stop, acknowledged), ensemble=ensemble.key) for stop in stops)
-    return (*facts.findings, *own_stops, *filter(None, others))
+    health_warnings = list_health_warnings(snapshot, ensemble, facts.health.get(ensemble.key, UNMEASURED), up)
+    return (*facts.findings, *own_stops, *health_warnings, *filter(None, others))
 
 
 def find_restart_gate(
@@ -95,7 +102,7 @@ def find_restart_gate(
 def _iter_stops(
     snapshot: ClusterSnapshot, ensemble: Ensemble, pods: Sequence[Pod], restart: Restart
 ) -> Iterator[Finding]:
-    """Yield each kind of stop once. Only the disks hold back a member that is down, whose restart may repair it."""
+    """Yield each kind of stop once. Only data and disks hold back a member that is down, which a restart may repair."""
     up = _list_up(snapshot, ensemble, pods)
     missing: list[Dependency] = []
     for dependency in _list_needed(snapshot, ensemble, up, restart):
@@ -104,6 +111,7 @@ def _iter_stops(
             missing.append(dependency)
 
     stops = (
+        find_data_stop(snapshot, ensemble),
         find_disk_stop(snapshot, ensemble),
         _find_first_link_stop(snapshot, ensemble, pods, up),
         _describe_missing(FindingLevel.STOP, ensemble, missing),
@@ -197,6 +205,8 @@ def describe_restart_cost(members: Sequence[Member], config: EnsembleConfig | No
     stops = [finding.code for finding in findings if finding.needs_acknowledgment]
     if any(code.startswith(DATA_LOSS_CODE) for code in stops):
         return DATA_LOSS_COST
+    if DATA_DIFFERS in stops:
+        return DATA_DIFFERS_COST
     if not members:
         return ""
 

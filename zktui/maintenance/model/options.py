@@ -13,6 +13,7 @@ from typing import Self
 
 from msgspec import Struct
 
+from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.util.structs import replace
 
 ELECTIONS_CODE = "elections"
@@ -173,6 +174,11 @@ class Options(Struct, frozen=True):
     hold_timeout: float = 1800.0
     """Seconds that `exec` and `until` together, and each node check, may take on one node. 0 means no limit."""
     no_wait_for: frozenset[NodeCheck] = frozenset()
+
+    @property
+    def compares_data(self) -> bool:
+        """Whether the members' data is compared when one rejoins."""
+        return DATA_DIFFERS not in self.acknowledged
 
     @property
     def has_work(self) -> bool:

@@ -54,6 +54,8 @@ class Action(Struct, frozen=True):
     text: str
     confirmation: str = ""
     """The text that the user must type to confirm the action, or "" if a key press is enough."""
+    leader: str | None = None
+    """The member whose data a recreated member would copy, if it is known."""
 
 
 class RemedyKind(enum.StrEnum):

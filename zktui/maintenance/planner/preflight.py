@@ -46,7 +46,7 @@ def check_ensemble(
 
     pods = snapshot.get_member_pods(ensemble)
     yield from _check_anti_affinity(pods, name)
-    yield from _check_lost_volumes(snapshot, pods)
+    yield from _check_lost_volumes(snapshot, ensemble)
     yield from _check_disruptions(snapshot, ensemble, name)
     yield from check_lease(snapshot, ensemble.namespace)
 
@@ -60,9 +60,9 @@ def _check_anti_affinity(pods: Sequence[Pod], name: str) -> Iterator[Finding]:
             yield Finding(FindingLevel.WARN, text, "make the selector match the pods' labels", code="anti-affinity")
 
 
-def _check_lost_volumes(snapshot: ClusterSnapshot, pods: Sequence[Pod]) -> Iterator[Finding]:
-    for pod in pods:
-        action = find_discard_action(pod, snapshot)
+def _check_lost_volumes(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Iterator[Finding]:
+    for pod in snapshot.get_member_pods(ensemble):
+        action = find_discard_action(pod, snapshot, ensemble)
         if action is not None:
             text = f"{pod.name} is Pending: its volume is bound to a deleted node"
             yield Finding(FindingLevel.WARN, text, action.text, code="lost-volume", action=action)

@@ -24,6 +24,7 @@ from zktui.core.kube.objects import (
     VolumeClaim,
 )
 from zktui.core.kube.required_objects import RequiredObject
+from zktui.core.zookeeper.data_comparison import DataComparison
 from zktui.core.zookeeper.peer_paths import PathResults
 from zktui.core.zookeeper.quorum import QuorumStatus, assemble_members, evaluate_quorum, find_blocking_leader
 from zktui.core.zookeeper.standalone import mark_standalone
@@ -133,6 +134,8 @@ class ClusterSnapshot(Struct, frozen=True):
     """The earlier polls, oldest first, that were made during the execs for this snapshot."""
     synced: frozenset[str] = frozenset()
     """The UIDs of the pods through which a sync and a read succeeded."""
+    comparisons: Mapping[EnsembleKey, DataComparison] = {}
+    """The latest comparison of each ensemble's data. See `SnapshotScope.compares_data`."""
     sessions: Mapping[str, MemberSessions] = {}
     """The client sessions that members report, by pod UID. Read only for a review."""
     data_dirs: Mapping[str, DataDirs] = {}

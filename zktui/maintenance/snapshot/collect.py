@@ -36,6 +36,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import (
     observe,
     to_observation,
 )
+from zktui.maintenance.snapshot.comparisons import Comparisons, advance_comparisons, begin_due_comparisons
 from zktui.maintenance.snapshot.dependencies import refresh_dependencies
 from zktui.maintenance.snapshot.member_queries import (
     has_responded,
@@ -86,9 +87,29 @@ async def read_snapshot(
 
     Waiting for an unresponsive member would let all other evidence expire. If one causes a delay, its report is kept
     and everything else is read again without it. Everything is also read again after election paths were tried.
-    `previous` selects what to prefetch. Only its restart facts are in the result.
+    `previous` selects what to prefetch. Only its restart facts and its comparisons are in the result.
     """
+    if not scope.compares_data:
+        return await _read_with_facts(cluster, members, clock, scope, previous, polls=[])
+
     polls: list[Reports] = []
+    comparisons: Comparisons = previous.comparisons if previous is not None else {}
+    if previous is not None and any(comparison.is_open for comparison in comparisons.values()):
+        advance = advance_comparisons(members, clock, scope, previous)
+        comparisons = await poll_during(advance, members, clock, scope, previous, polls.append)
+    snapshot = await _read_with_facts(cluster, members, clock, scope, previous, polls)
+    return replace(snapshot, comparisons=begin_due_comparisons(scope, snapshot, comparisons))
+
+
+async def _read_with_facts(
+    cluster: KubeClient,
+    members: MemberClient,
+    clock: Clock,
+    scope: SnapshotScope,
+    previous: ClusterSnapshot | None,
+    polls: list[Reports],
+) -> ClusterSnapshot:
+    """Read all but the comparisons. `polls` has the interim reports so far."""
     refresh = _refresh_facts(cluster, members, clock, scope, previous)  # first, because an exec can be slow
     if previous is not None and scope.storage_max_age is not None:
         refresh = poll_during(refresh, members, clock, scope, previous, polls.append)

@@ -14,6 +14,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct
 
+from zktui.core.health.measure import measure_health
+from zktui.core.health.model import Health
 from zktui.core.inspection.exec_batch import BatchingExecutor
 from zktui.core.inspection.member_storage import find_data_size, find_shortage
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
@@ -50,14 +52,18 @@ class RestartFacts(Struct, frozen=True):
     """By pod UID, the names of the ConfigMaps that have changed since its server started."""
     admissions: Mapping[EnsembleKey, Admission] = {}
     """Whether the API server would admit a new pod of each StatefulSet."""
+    health: Mapping[EnsembleKey, Health] = {}
+    """The ensemble's health, if it was measured."""
 
     @classmethod
     def from_snapshot(cls, snapshot: ClusterSnapshot) -> RestartFacts:
         return cls(snapshot.storage, snapshot.paths, snapshot.dependencies)
 
     def add_to(self, snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        comparisons = {key: health.data for key, health in self.health.items() if health.data is not None}
         return replace(
             snapshot,
+            comparisons={**snapshot.comparisons, **comparisons},
             storage={**snapshot.storage, **self.storage},
             paths={**snapshot.paths, **self.paths},
             dependencies={**snapshot.dependencies, **self.dependencies},
@@ -95,6 +101,12 @@ async def read_restart_facts(
     if known is not None:
         snapshot = known.add_to(snapshot)
         max_age = math.inf
+
+    health = known.health.get(ensemble.key) if known is not None else None
+    if health is None:
+        view = snapshot.build_facts(ensemble).view
+        health = await measure_health(clients.members, clients.cluster, clients.clock, view)
+
     due_paths = list_due(snapshot, list_paths(snapshot, ensemble), clients.clock.now())
 
     async def inspect_containers() -> RestartFacts:
@@ -121,6 +133,7 @@ async def read_restart_facts(
         failed_mounts=failed_mounts,
         changed_config_maps=containers.changed_config_maps,
         admissions=admissions,
+        health={ensemble.key: health},
     )
 
 

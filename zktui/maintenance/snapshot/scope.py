@@ -64,6 +64,8 @@ class SnapshotScope(Struct, frozen=True):
     """The UIDs of the pods through which a sync and a read are tried."""
     count_znodes: bool = False
     """Whether to ask every member for `mntr`, which counts the ephemeral znodes."""
+    compares_data: bool = False
+    """Whether to compare the members' data. A comparison continues over as many snapshots as it needs."""
     node_lease: str = ""
     """The node whose kubelet Lease is read."""
     uncached_node_pods: bool = False

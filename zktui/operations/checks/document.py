@@ -71,7 +71,7 @@ def build_chapter_document(
 ) -> Document:
     """Build a chapter's summary, its problems and the related commands. `checks` is None if it has not been run."""
     summary = "not run yet" if checks is None else summarize_results(checks, skipped)
-    can_run_more = checks is None or any(item.applies for item in skipped)
+    can_run_more = checks is None or any(item.needs_writes for item in skipped)
     commands = (
         command_hints.format_zktui(*subcommand.split(), "--ensemble", ensemble.name, namespace=ensemble.namespace)
         for subcommand in (f"check {chapter.cli_name}", *RELATED_COMMANDS.get(chapter, ()))
@@ -188,6 +188,8 @@ def _build_check_blocks(check: Check, evidence: Iterable[CheckEvidence]) -> Iter
         return
     if check.advice:
         yield Paragraph(check.advice, indent=1)
+    if check.next_command is not None:
+        yield Command(check.next_command, indent=1)
     if check.fix_commands:
         yield Paragraph(Styled("Fix:", TextStyle.STRONG), indent=1)
         yield from (Command(line, indent=1) for line in check.fix_steps)
@@ -196,7 +198,7 @@ def _build_check_blocks(check: Check, evidence: Iterable[CheckEvidence]) -> Iter
 def _build_skipped_blocks(skipped: SkippedCheck) -> Iterator[Block]:
     yield _build_heading(SKIPPED_MARK, skipped.title, skipped.code)
     yield Paragraph(skipped.reason, indent=1)
-    if skipped.applies:
+    if skipped.needs_writes:
         yield Hint("run this chapter with writes, after a confirmation", key="c", indent=1)
 
 

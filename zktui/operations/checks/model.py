@@ -101,10 +101,14 @@ class Check(Struct, frozen=True):
     """The consequences of failing and the remedy, in a sentence or two. Empty for a pass."""
     fix_commands: tuple[str, ...] = ()
     """The exact kubectl commands that fix the problem, if there are any."""
+    next_command: str | None = None
+    """A command that shows more of the problem, and changes nothing."""
     manual_command: str = ""
     """The tutorial's own command for this check."""
     inapplicable_reason: str = ""
     """Why the check does not apply to this ensemble, in which case it needs no evidence, or "" if it applies."""
+    unmeasured_reason: str | None = None
+    """Why its signal is unavailable or undecided, in which case the check is skipped."""
     unknown_advice: str = ""
     """What replaces `advice` if nothing is known to be wrong, but the result is unknown."""
     guard_commands: tuple[str, str] | None = None
@@ -156,6 +160,7 @@ class SkippedCheck(Struct, frozen=True):
     """Why the check was skipped and how to run it, in full sentences."""
     applies: bool = True
     """Whether the check applies to this kind of ensemble at all."""
+    needs_writes: bool = False
 
 
 class CheckReport(Struct, frozen=True):

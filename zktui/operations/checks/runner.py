@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Sequence
 from zktui.core.advice.command_hints import format_zktui
 from zktui.core.zookeeper.standalone import describe_separate_data
 from zktui.maintenance.gates.data_loss import format_data_loss_code
-from zktui.maintenance.gates.restart_checks import DATA_LOSS_COST, describe_restart_cost
+from zktui.maintenance.gates.restart_checks import DATA_DIFFERS_COST, DATA_LOSS_COST, describe_restart_cost
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import (
     WHOLE_ENSEMBLE,
@@ -25,6 +25,7 @@ from zktui.operations.checks.rules.configuration import check_configuration
 from zktui.operations.checks.rules.deploy import check_deployment
 from zktui.operations.checks.rules.discovery import check_discovery
 from zktui.operations.checks.rules.fixes import describe_reverts, filter_needed_commands
+from zktui.operations.checks.rules.health import check_health
 from zktui.operations.checks.rules.identity import check_identity
 from zktui.operations.checks.rules.logging import check_logging
 from zktui.operations.checks.rules.maintenance import check_maintenance
@@ -56,6 +57,7 @@ RULES: tuple[CheckRule, ...] = (
     check_process_failure,
     check_node_failure,
     check_maintenance,
+    check_health,
 )
 
 
@@ -74,6 +76,9 @@ def run_checks(inventory: Inventory, chapters: Collection[Chapter] = ()) -> Chec
         if check.inapplicable_reason:
             reason = f"Not applicable: {check.inapplicable_reason}."
             skipped.append(SkippedCheck(check.code, check.chapter, check.title, reason, applies=False))
+        elif check.unmeasured_reason is not None:
+            reason = f"Not measured: {check.unmeasured_reason}."
+            skipped.append(SkippedCheck(check.code, check.chapter, check.title, reason))
         else:
             applicable.append(_adapt_commands(check, inventory, cost, resume_flags))
     skipped += [item for item in list_skipped_write_checks(inventory) if item.chapter in requested]
@@ -115,6 +120,8 @@ def _describe_restart_cost(inventory: Inventory, checks: Iterable[Check]) -> str
     is_volatile = any(check.code == "storage.claims" and check.result is CheckResult.FAIL for check in checks)
     if (is_volatile and len(inventory.pods) == 1) or describe_separate_data(inventory.members):
         return DATA_LOSS_COST
+    if inventory.health.data is not None and inventory.health.data.differing:
+        return DATA_DIFFERS_COST
 
     findings = list(inventory.container_findings)
     if preview is not None:

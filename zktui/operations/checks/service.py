@@ -13,6 +13,7 @@ from zktui.operations.checks.inventory.collect import InventoryClients, collect_
 from zktui.operations.checks.inventory.drain_preview import MaintenanceReviewer, preview_drain
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Chapter, CheckReport
+from zktui.operations.checks.rules.health import HEALTH_CHAPTERS
 from zktui.operations.checks.runner import run_checks
 from zktui.util.structs import replace
 
@@ -55,7 +56,14 @@ class CheckService:
     ) -> list[CheckReport]:
         writes = Chapter.SANITY in chapters and not self._read_only
         reviews = not chapters or Chapter.MAINTENANCE in chapters
-        collect = partial(collect_inventory, clients=self._clients, writes=writes, tries_paths=reviews)
+        measures_health = reviews or not HEALTH_CHAPTERS.isdisjoint(chapters)
+        collect = partial(
+            collect_inventory,
+            clients=self._clients,
+            writes=writes,
+            tries_paths=reviews,
+            measures_health=measures_health,
+        )
         inventories = [await collect(ensemble, on_progress=partial(on_progress, ensemble)) for ensemble in ensembles]
         facts = {inventory.ensemble.key: _get_restart_facts(inventory) for inventory in inventories if inventory.pods}
 
@@ -77,4 +85,5 @@ def _get_restart_facts(inventory: Inventory) -> RestartFacts:
         inventory.paths,
         findings=inventory.container_findings,
         changed_config_maps=inventory.changed_config_maps,
+        health={inventory.ensemble.key: inventory.health},
     )

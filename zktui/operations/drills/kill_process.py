@@ -15,6 +15,7 @@ from pathlib import Path
 from zktui.core.advice import command_hints
 from zktui.core.interfaces import Rejection, Success, failure_reason
 from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND, Process, filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
@@ -152,6 +153,7 @@ class ProcessDrill:
         self._review = review
         self._acknowledged = acknowledged
         self._monitor = create_monitor(clients, review.ensemble)
+        self._monitor.compares_data = DATA_DIFFERS not in acknowledged
 
         drill_id = generate_run_id(clients.clock.timestamp())
         try:

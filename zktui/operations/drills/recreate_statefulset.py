@@ -13,8 +13,10 @@ from zktui.core.interfaces import ClusterContext, Rejection, Reply, Success, fai
 from zktui.core.kube.api_resources import STATEFULSETS
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured, get_replicas, get_text
+from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
+from zktui.maintenance.gates.member_health import describe_difference
 from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.plan import Gate
@@ -58,6 +60,7 @@ class StorageDrill:
         self._zxid: int | None = None
         self._committed = False
         """Whether the StatefulSet may have been deleted. From then on, nothing may stop its recreation."""
+        self._compares_data = True
         self._outcome = StorageOutcome(recovery.name, recovery.folder)
 
     @classmethod
@@ -113,6 +116,7 @@ class StorageDrill:
 
     async def run(self, review: StorageReview, acknowledged: frozenset[str], *, accept_outage: bool) -> StorageOutcome:
         """Run the drill. Raises `RunStartError` only if nothing was deleted."""
+        self._compares_data = DATA_DIFFERS not in acknowledged
         try:
             await self._lease.acquire()
             latest = await self._wait_for_gates(review, acknowledged, accept_outage=accept_outage)
@@ -169,6 +173,7 @@ class StorageDrill:
     ) -> StorageReview:
         """Wait until every gate is open, and return the review from that moment. Raises `RunStartError`."""
         monitor = create_monitor(self._clients, review.ensemble)
+        monitor.compares_data = self._compares_data and not review.orphan
         latest = review
 
         async def read_gates() -> Sequence[Gate]:
@@ -362,10 +367,14 @@ class StorageDrill:
 
                 if monitor is None or monitor.ensemble.key != ensemble.key:
                     monitor = create_monitor(self._clients, ensemble)
+                    monitor.compares_data = self._compares_data
                     await stack.enter_async_context(monitor.reporting_causes(partial(self._emit, JournalKind.NOTE)))
 
                 snapshot = await monitor.poll()
                 pods = snapshot.get_member_pods(ensemble)
+                if (comparison := monitor.difference) is not None:
+                    self._outcome = replace(self._outcome, error=describe_difference(ensemble, comparison))
+                    monitor.compares_data = False  # The drill has failed, but must still delete its test znode.
                 if len(pods) == get_replicas(self._recovery.manifest) and monitor.have_all_rejoined():
                     self._outcome = replace(self._outcome, recovered=self._get_elapsed())
                     message = f"{len(pods)}/{len(pods)} members up"

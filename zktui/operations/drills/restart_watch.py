@@ -15,6 +15,8 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.monitor import MemberMonitor
+from zktui.maintenance.gates.member_health import describe_difference
+from zktui.maintenance.gates.phrases import describe_sync_state
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -75,7 +77,7 @@ class RestartWatcher:
         self._leader = leader.pod.name if leader is not None else ""
 
     async def wait_for_rejoin(self) -> ProcessOutcome:
-        """Poll until the member passes the rejoin check, starts in standalone mode, or `REJOIN_TIMEOUT` expires."""
+        """Poll until the member rejoins, starts standalone or with different data, or `REJOIN_TIMEOUT` expires."""
         while self._get_elapsed() < REJOIN_TIMEOUT:
             restarted = self._outcome.restarted is not None
             snapshot, document = await asyncio.gather(self._monitor.poll(for_gates=False), self._read_pod())
@@ -89,7 +91,12 @@ class RestartWatcher:
                 self._monitor.forget(self._pod)
             elif self._outcome.ready is not None and self._monitor.has_rejoined(self._pod):
                 self._update_outcome(rejoined=self._get_elapsed())
-                self._emit(JournalKind.REJOINED, f"{self._pod.name} rejoined, in sync", seconds=self._outcome.rejoined)
+                state = describe_sync_state(is_compared=self._monitor.compares_data)
+                self._emit(JournalKind.REJOINED, f"{self._pod.name} rejoined, {state}", seconds=self._outcome.rejoined)
+                return self._outcome
+            elif (comparison := self._monitor.difference) is not None:
+                difference = describe_difference(self._ensemble, comparison)
+                self._update_outcome(error=f"{self._pod.name} has not rejoined. {difference}")
                 return self._outcome
             elif self._is_standalone(snapshot):
                 message = f"{self._pod.name} restarted in standalone mode and did not join the ensemble"

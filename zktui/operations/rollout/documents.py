@@ -53,6 +53,7 @@ UNPAUSED_CAUSES = (
 )
 """The causes after which the partition may no longer protect the remaining members."""
 UNRESOLVED_CAUSES = (
+    AbortCause.DATA_DIFFERS,
     AbortCause.LEASE,
     AbortCause.TIMEOUT,
     AbortCause.UNACKNOWLEDGED,

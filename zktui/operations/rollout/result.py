@@ -34,6 +34,7 @@ class AbortCause(enum.Enum):
     NOT_REJOINED = enum.auto()
     UNACKNOWLEDGED = enum.auto()
     DATA_LOSS = enum.auto()
+    DATA_DIFFERS = enum.auto()
     EVICTION_REJECTED = enum.auto()
     PATCH_REJECTED = enum.auto()
     OUTCOME_UNKNOWN = enum.auto()
@@ -53,6 +54,7 @@ ABORT_STATUSES = {
     AbortCause.EVICTION_REJECTED: RolloutStatus.BLOCKED,
     AbortCause.READ_FAILED: RolloutStatus.FAILED,
     AbortCause.DATA_LOSS: RolloutStatus.FAILED,
+    AbortCause.DATA_DIFFERS: RolloutStatus.FAILED,
     AbortCause.PATCH_REJECTED: RolloutStatus.FAILED,
     AbortCause.OUTCOME_UNKNOWN: RolloutStatus.FAILED,
     AbortCause.RECREATED: RolloutStatus.FAILED,

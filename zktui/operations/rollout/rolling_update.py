@@ -21,13 +21,15 @@ from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.managers import find_manager
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.unstructured import Unstructured
+from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.maintenance.engine.session_counter import SessionCounter
 from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy
-from zktui.maintenance.gates.phrases import describe_budget
+from zktui.maintenance.gates.member_health import describe_difference, describe_ending
+from zktui.maintenance.gates.phrases import describe_budget, describe_sync_state
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
 from zktui.maintenance.model.plan import Gate, GateStatus
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
@@ -122,6 +124,7 @@ class RollingUpdate:
         self._waivers = waivers
         self._rollback = rollback
         self._monitor = create_monitor(clients, ensemble)
+        self._monitor.compares_data = DATA_DIFFERS not in waivers.acknowledged
         self._should_stop = should_stop
         self._lease = lease or create_lease_lock(clients, ensemble, self._emit)
         self._gates = MemberGates(self._monitor, self._lease, dwell=dwell, waivers=waivers, rollback=rollback)
@@ -280,6 +283,7 @@ class RollingUpdate:
         gate = self._gates.find_closed_gate(snapshot, member) if member is not None else None
         if member is None or member.pod.key != attempt.pod or gate is not None:
             await self._hold_again(attempt)
+            self._check_difference()
 
         if member is not None and gate is not None:
             self._report_closed_gate(attempt, member.pod.name, gate)
@@ -386,6 +390,7 @@ class RollingUpdate:
             successor = member if member is not None and member.pod.uid != old.uid else None
 
             if successor is not None:
+                self._check_difference()
                 if watermark is not None and (current := take_watermark(successor.report)):
                     self._check_data(old, compare_watermarks(watermark, current))
                     watermark = None
@@ -407,7 +412,8 @@ class RollingUpdate:
         name = member.pod.name
         if not snapshot.is_outdated(member):
             self._replaced.append(name)
-        text = f"{name} rejoined, in sync ({format_duration(self._clients.clock.now() - started_at)})"
+        state = describe_sync_state(is_compared=self._monitor.compares_data)
+        text = f"{name} rejoined, {state} ({format_duration(self._clients.clock.now() - started_at)})"
         self._emit(text + describe_budget(snapshot.cluster_snapshot, member.pod), name)
 
     def _describe_rejoin_state(self, snapshot: RolloutSnapshot, old: PodKey) -> str:
@@ -429,6 +435,16 @@ class RollingUpdate:
             raise RolloutAbortedError(AbortCause.DATA_LOSS, message)
         if check.loss:
             self._emit(f"{pod.name} has lost data, as acknowledged: {check.loss}.", pod.name)
+
+    def _check_difference(self) -> None:
+        """Abort the rollout if the members have different data. An undo only warns, since it may remove the cause."""
+        comparison = self._monitor.difference
+        if comparison is None:
+            return
+        if not self._rollback:
+            raise RolloutAbortedError(AbortCause.DATA_DIFFERS, describe_ending(self._monitor.ensemble, comparison))
+        self._warn(describe_difference(self._monitor.ensemble, comparison))
+        self._monitor.compares_data = False
 
     async def _wait_until(self, description: str, condition: Callable[[RolloutSnapshot], bool]) -> RolloutSnapshot:
         deadline = self._clients.clock.now() + self._timeout

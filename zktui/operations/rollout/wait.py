@@ -45,6 +45,7 @@ async def wait_until_healthy(
     last_states: dict[str, str] = {}
     last_summary = ""
     monitor = create_monitor(clients, ensemble)
+    monitor.compares_data = False  # No member is stopped.
     async with monitor.reporting_causes(report):
         while True:
             snapshot = await take_snapshot(monitor, clients.clock)

@@ -46,6 +46,7 @@ class KeySuggestion(enum.Enum):
     ENSEMBLES = ("e", "ensembles")
     NODES = ("n", "nodes")
     LOGS = ("2", "logs")
+    DASHBOARD = ("H", "dashboard")
     PROBLEMS = ("V", "problems")
 
 
@@ -179,6 +180,8 @@ def _suggest_key(problem: Problem, ensemble: EnsembleView, activity: RunActivity
     match problem.place:
         case Place.LOGS:
             return KeySuggestion.LOGS
+        case Place.DASHBOARD:
+            return KeySuggestion.DASHBOARD
         case Place.NODES:
             return KeySuggestion.NODES
         case Place.RUN if (ensemble.key.namespace, problem.subject) in activity.combine().taken_down:

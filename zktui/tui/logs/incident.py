@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -9,6 +10,7 @@ from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from zktui.core.cache.view import EnsembleView
+from zktui.core.diagnosis.problem import Problem
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import parse_log_line
 from zktui.logs.incident.collect import collect_evidence
@@ -58,8 +60,11 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
     IncidentScreen #evidence { height: 1fr; min-height: 4; }
     """
 
-    def __init__(self, session: Session, ensemble: EnsembleView) -> None:
+    def __init__(
+        self, session: Session, ensemble: EnsembleView, get_problems: Callable[[], Sequence[Problem]] = tuple
+    ) -> None:
         super().__init__()
+        self._get_problems = get_problems
         self._session = session
         self._ensemble = ensemble
         self._since = DEFAULT_SINCE
@@ -101,7 +106,8 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         self._ensemble = self._session.store.get_view().get_ensemble(self._ensemble.key) or self._ensemble
         evidence = await collect_evidence(self._session.incident_sources, self._ensemble, since, now)
         self._summary_pane.set_title_spans("Incident summary ", Span(f"since {since_text}", Tone.DIM))
-        self._summary.show(build_document_rows(build_summary_document(self._ensemble, evidence, format_datetime)))
+        summary = build_summary_document(self._ensemble, evidence, format_datetime, self._get_problems())
+        self._summary.show(build_document_rows(summary))
 
         self._events = {str(index): event for index, event in enumerate(evidence.timeline)}
         self._grid.set_empty_message("No events in this period. Press g to choose an earlier start.")

@@ -11,6 +11,7 @@ from textual.content import Content
 from textual.style import Style
 
 from zktui.core.cache.view import EnsembleView
+from zktui.core.diagnosis.problem import Problem
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.logs.query import SearchQuery
@@ -107,6 +108,8 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         self._stale_since = ""
         self._unresponsive_since = NO_UNRESPONSIVE_MEMBERS
         self._ensemble: EnsembleView | None = None
+        self.problems: tuple[Problem, ...] = ()
+        """The ensemble's current problems, with which the incident screen opens."""
         self._markers = MarkerTracker(session, self._feed.add_marker)
         self._query_error = ""
         """The error in the query that was entered last, or ""."""
@@ -364,7 +367,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
                 self.go_to_time(target)
 
         if self._ensemble is not None:
-            get_app(self).push_screen(IncidentScreen(self._session, self._ensemble), on_chosen)
+            get_app(self).push_screen(IncidentScreen(self._session, self._ensemble, lambda: self.problems), on_chosen)
 
     def action_go_to_time(self) -> None:
         zone = timezone.get_zone_abbreviation(self._session.clock.timestamp())

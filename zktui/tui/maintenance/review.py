@@ -274,7 +274,8 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
 
     async def _run_remediation(self, action: Action) -> None:
         try:
-            message = await self.session.maintenance.remediate(action, action.confirmation)
+            acknowledged = self._options.acknowledged
+            message = await self.session.maintenance.remediate(action, action.confirmation, acknowledged)
             self._remediation_result = Styled(message, TextStyle.GOOD)
         except RunStartError as error:
             self._remediation_result = Styled(f"{error.message} {error.hint}".strip(), TextStyle.BAD)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
@@ -18,9 +18,10 @@ from textual.widgets import Static
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
+from zktui.core.health.model import Health
+from zktui.core.health.monitor import HealthMonitor
 from zktui.core.interfaces import FaultInjector
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
-from zktui.core.load.monitor import LoadMonitor
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.monitoring.other_runs import RunScanner
@@ -167,7 +168,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._first_scan_done = False
         """Whether the first scan has finished. Only its result opens the screen of unfinished runs."""
         self._first_seen = FirstSeenTracker()
-        self._load_monitor = LoadMonitor(session.members, session.clock)
+        self._health_monitor = HealthMonitor(session.members, session.cluster, session.clock)
+        self._load_monitor = self._health_monitor.load
+        self._healths: Mapping[EnsembleKey, Health] = {}
         self._lookups = MemberLookups(session)
         self._diagnosis: Diagnosis = {}
 
@@ -224,7 +227,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     async def on_unmount(self) -> None:
         await self._lookups.close()
-        await self._load_monitor.close()
+        await self._health_monitor.close()
 
     def _finish_startup(self) -> None:
         """Start the logs, the znodes and the scan for unfinished runs after the first frame.
@@ -266,10 +269,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self.refresh_bindings()
 
         session = self._session
+        with self._ensemble_pane.catch_errors("measure the load"):
+            self._healths = self._health_monitor.update(view, self._selected_key)
         with self.catch_errors("paint the banner"):
             self._paint_banner(view, ensemble)
-        with self._ensemble_pane.catch_errors("measure the load"):
-            self._load_monitor.update(view, self._selected_key)
         self._start_due_scan(view)
         self._show_empty_state(find_empty_state(view, session.context, session.settings))
 
@@ -285,6 +288,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             return
         with self._log_pane.catch_errors("show"):
             stale_since = describe_logs_stale_since(view, self._first_seen)
+            self._log_pane.problems = self._diagnosis.get(ensemble.key, ()) if ensemble is not None else ()
             self._log_pane.show(ensemble, stale_since, describe_unresponsive_since(view, ensemble, self._first_seen))
         with self._znode_pane.catch_errors("show"):
             stale_since = describe_znodes_stale_since(view, ensemble, self._first_seen) if ensemble else ""
@@ -309,7 +313,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         session = self._session
         engine = session.engine
         activity = RunActivity(engine.run if engine is not None else None, self._run_scanner.activity)
-        self._diagnosis = diagnose_all(view, self._lookups.update(view, self._selected_key), activity.combine())
+        lookups = self._lookups.update(view, self._selected_key)
+        self._diagnosis = diagnose_all(view, lookups, activity.combine(), self._healths)
 
         self._first_seen.update(view, self._diagnosis)
         self._banner.paint(

@@ -10,6 +10,7 @@ from msgspec import Struct
 from zktui.core.cache.view import ClusterView, SourceState
 from zktui.core.diagnosis.diagnose import Diagnosis
 from zktui.core.diagnosis.problem import Problem
+from zktui.core.diagnosis.rules.clients import SLOWNESS_CODES
 from zktui.core.diagnosis.rules.members import ABSENCE_CODES
 from zktui.core.diagnosis.rules.quorum_loss import QUORUM_CODES
 from zktui.core.zookeeper.types import EnsembleKey
@@ -27,6 +28,8 @@ def identify_problem(key: EnsembleKey, problem: Problem) -> Hashable:
         return key
     if problem.code in ABSENCE_CODES:
         return key, problem.subject
+    if problem.code in SLOWNESS_CODES:  # Slow requests take the place of their cause.
+        return key, problem.subject, SLOWNESS_CODES
     return key, problem.subject, problem.code
 
 

@@ -329,9 +329,10 @@ class MemberPoller:
         mntr = self._query_mntr(port, pod, time_left, repeat=repeat)
         if mntr is None:
             return report
+        report = replace(report, detail=replace(mntr.detail, at=sent_at))
         if srvr_disabled:
-            return replace(report, mode=mntr.mode, version=mntr.version, detail=mntr.detail, source="mntr")
-        return replace(report, detail=mntr.detail)
+            return replace(report, mode=mntr.mode, version=mntr.version, source="mntr")
+        return report
 
     def _build_report(self, pod: PodKey, sent_at: float, status: ServerStatus, source: str) -> MemberReport:
         requests = None

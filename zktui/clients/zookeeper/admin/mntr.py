@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -10,6 +11,7 @@ from zktui.clients.zookeeper.admin.parsers import parse_mode, parse_version, to_
 from zktui.core.kube.unstructured import parse_object
 from zktui.core.zookeeper.metrics import ServerMetrics, Timing, WorkCounters
 from zktui.core.zookeeper.types import MemberDetail, ServerMode
+from zktui.util.structs import replace
 
 _MNTR_LINE_PATTERN = re.compile(r"^zk_([^\t\n]+)\t([^\n]*)\n", re.MULTILINE)
 """Matches only whole lines, because a number that is cut off looks like a smaller one."""
@@ -27,6 +29,7 @@ _COMMON_KEYS = {
 _LEADER_KEYS = {"synced_followers": "synced_followers", "leader_uptime": "leader_uptime"}
 _DETAIL_KEYS = {**_COMMON_KEYS, **_LEADER_KEYS, "local_sessions": "local_sessions"}
 """The server's key for each field of `MemberDetail`."""
+_COUNTER_KEYS = ("connection_rejected", "digest_mismatches_count")
 _TEXT_KEYS = ("version", "server_state")
 
 
@@ -44,7 +47,8 @@ def parse_mntr(text: str) -> MntrReply | None:
     if "version" not in fields:
         return None
     mode = parse_mode(fields.get("server_state"))
-    return MntrReply(mode, parse_version(str(fields["version"])), _build_detail(fields))
+    detail = replace(_build_detail(fields), metrics=_build_counters(fields))
+    return MntrReply(mode, parse_version(str(fields["version"])), detail)
 
 
 def parse_monitor(body: bytes) -> MemberDetail:
@@ -65,13 +69,13 @@ def parse_monitor_metrics(body: bytes) -> ServerMetrics | None:
 def has_all_mntr_keys(text: str) -> bool:
     """Return whether a partial reply to `mntr` has every key that `parse_mntr` reads, as of ZooKeeper 3.6 and later.
 
-    The reply has no end marker, and about 500 lines of unneeded metrics follow these keys.
+    The reply has no end marker, and about 400 lines of unneeded metrics follow these keys.
     """
     fields = _split_fields(f"{text}\n")
-    required = [*_TEXT_KEYS, *_COMMON_KEYS.values()]
+    required = [*_TEXT_KEYS, *_COMMON_KEYS.values(), *_COUNTER_KEYS]
     if fields.get("server_state") == ServerMode.LEADER:
         required += _LEADER_KEYS.values()
-    return all(key in fields for key in required)
+    return all(key in fields for key in required) and _find_timing(fields, "fsynctime") is not None
 
 
 def _split_fields(text: str) -> dict[str, object]:
@@ -88,15 +92,24 @@ def _parse_number(text: str) -> float | None:
 
 
 def _build_detail(fields: Mapping[str, object]) -> MemberDetail:
-    return MemberDetail(**{name: to_count(fields.get(key)) for name, key in _DETAIL_KEYS.items()})
+    counts = {name: to_count(fields.get(key)) for name, key in _DETAIL_KEYS.items()}
+    return MemberDetail(**counts, metrics=None, at=-math.inf)
 
 
 def _build_metrics(fields: Mapping[str, object]) -> ServerMetrics | None:
     if "version" not in fields:
         return None
+    return replace(_build_counters(fields), work=_build_work_counters(fields))
+
+
+def _build_counters(fields: Mapping[str, object]) -> ServerMetrics:
+    """Return the metrics that come early in a reply, which are all but `work`."""
     detail = _build_detail(fields)
     return ServerMetrics(
-        work=_build_work_counters(fields),
+        fsyncs=_find_timing(fields, "fsynctime"),
+        refused_connections=to_count(fields.get("connection_rejected")),
+        expired_sessions=detail.expired_sessions,
+        digest_mismatches=to_count(fields.get("digest_mismatches_count")),
         uptime=to_count(fields.get("uptime")),
         global_sessions=to_count(fields.get("global_sessions")),
         watches=detail.watches,

@@ -582,6 +582,10 @@ class PodMemberClient:
             return {}
         return await self._paths.try_paths(pod.key, ensemble.container, paths)
 
+    async def read_connection_limit(self, ensemble: Ensemble, pod: Pod, timeout: float = 2.0) -> int | None:
+        await self.limits.look_up(ensemble, [pod], timeout)
+        return self.limits.track(ensemble, pod).limit.value
+
     async def read_counters(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[ServerMetrics]:
         return await self._read_load(METRICS, ensemble, pod, timeout)
 

@@ -82,6 +82,9 @@ class MultiOwnerClient:
     ) -> Reply[tuple[ClientConnection, ...]]:
         return await self._members.read_connections(ensemble.get_owner_group(pod), pod, timeout)
 
+    async def read_connection_limit(self, ensemble: Ensemble, pod: Pod, timeout: float = 2.0) -> int | None:
+        return await self._members.read_connection_limit(ensemble.get_owner_group(pod), pod, timeout)
+
     async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
         return await self._members.send_command(ensemble.get_owner_group(pod), pod, command, timeout)
 

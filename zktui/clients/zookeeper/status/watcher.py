@@ -32,7 +32,7 @@ POLL_INTERVAL = 1.0
 CONFIG_INTERVAL = 15.0
 CONFIG_RETRY_INTERVAL = 3.0
 DETAIL_INTERVAL = 60.0
-"""Seconds between `mntr` requests. A reply is 17 to 19 kB, and the display uses only its number of voters."""
+"""Seconds between `mntr` requests. A reply is 17 to 19 kB, and has the counters of an idle ensemble's health."""
 DETAIL_RETRY_INTERVAL = 10.0
 _SCAN_INTERVAL = 0.25
 """The minimum seconds between scans of the ensembles, unless a reply arrives or a poll is due."""

@@ -14,6 +14,8 @@ from zktui.core.diagnosis.diagnose import add_note, diagnose
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.lookups import LookupReader
 from zktui.core.diagnosis.suspects import find_suspects
+from zktui.core.health.measure import measure_health
+from zktui.core.health.model import UNMEASURED
 from zktui.core.interfaces import (
     Clock,
     DynamicClient,
@@ -99,6 +101,7 @@ async def collect_inventory(
     *,
     writes: bool = False,
     tries_paths: bool = False,
+    measures_health: bool = True,
     on_progress: Callable[[str], None] = lambda _: None,
 ) -> Inventory:
     """Collect the inventory of an ensemble. Never raises, and takes as long as the slowest container.
@@ -131,6 +134,13 @@ async def collect_inventory(
     config = with_standalone_config(ensemble, pods, reports, to_lookup(config_reply.result(), "configuration"))
     members = assemble_members(pods, reports, config.value)
     members = await _add_notes(ensemble, members, config.value, clients)
+
+    health = UNMEASURED
+    if measures_health:
+        on_progress("measuring the members")
+        clock = clients.clock
+        facts = Facts.from_members(ensemble, members, config.value, now=clock.now(), timestamp=clock.timestamp())
+        health = await measure_health(clients.members, clients.cluster, clock, facts.view)
 
     on_progress("inspecting the containers")
     services = {get_text(service, "metadata", "name") for service in resources["services"].value or ()}
@@ -177,6 +187,7 @@ async def collect_inventory(
         container_findings=findings,
         changed_config_maps=changed_config_maps,
         paths=paths,
+        health=health,
         word_replies=word_replies.result(),
         statefulset=controllers.result().get(f"statefulset/{ensemble.name}", Lookup[Unstructured]()),
         controllers=controllers.result(),

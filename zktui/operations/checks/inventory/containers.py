@@ -20,6 +20,7 @@ from zktui.core.zookeeper.config_file import PRINT_CONFIG_SCRIPT
 from zktui.core.zookeeper.peer_paths import PathResults, PathStatus, PathTrial, iter_paths, list_up_voters
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
 from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, Member
+from zktui.operations.checks.inventory import cgroup
 from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE, PRINT_SITE_SCRIPT, to_zoo_cfg
 from zktui.operations.checks.inventory.log_discovery import (
     build_class_path_commands,
@@ -118,6 +119,7 @@ def _build_initial_commands(container: Unstructured) -> Commands:
     return {
         "hostname": ("hostname",),
         "id": ("id",),
+        cgroup.FIRST_READING: cgroup.READ_COMMAND,
         "processes": PROCESSES_COMMAND,
         **{f"probe {path}": build_print_command(path) for path in sorted(scripts)},
     }
@@ -145,7 +147,7 @@ def _convert_hbase_config(results: CommandResults, paths: MemberPaths) -> Comman
 
 
 def _build_file_commands(paths: MemberPaths) -> Commands:
-    commands: dict[str, tuple[str, ...]] = {}
+    commands: dict[str, tuple[str, ...]] = {cgroup.SECOND_READING: cgroup.READ_COMMAND}
     if paths.dynamic_config_file:
         commands["dynamic"] = ("cat", paths.dynamic_config_file)
     if paths.data_dir:

@@ -7,6 +7,7 @@ from typing import Generic, TypeVar
 
 from msgspec import Struct
 
+from zktui.core.health.model import UNMEASURED, Health
 from zktui.core.interfaces import ExecResult, Rejection, Reply, Success
 from zktui.core.kube.objects import Node, Pod
 from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
@@ -108,6 +109,7 @@ class Inventory(Struct, frozen=True):
     changed_config_maps: Mapping[str, tuple[str, ...]] = {}
     """As in `RestartFacts`."""
     paths: PathResults = {}
+    health: Health = UNMEASURED
     word_replies: Mapping[tuple[str, str], Lookup[str]] = {}
     """The replies to `conf`, `envi` and `srvr`, by (pod name, four-letter word)."""
     statefulset: Lookup[Unstructured] = Lookup()

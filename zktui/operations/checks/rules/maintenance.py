@@ -11,6 +11,9 @@ import math
 from collections.abc import Iterable
 
 from zktui.core.advice import command_hints
+from zktui.core.diagnosis.rules.clients import CLIENT_CODES
+from zktui.core.diagnosis.rules.data import DATA_MAY_DIFFER, DIGEST_MISMATCH
+from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.maintenance.gates.restart_checks import RESTART_CODES
 from zktui.maintenance.gates.unchecked import UNINSPECTED_CODE
 from zktui.maintenance.model.client_impact import LINGERING_WORST_GAP
@@ -121,6 +124,7 @@ def _check_start(preview: DrainPreview, inventory: Inventory) -> Check:
 def _list_ensemble_problems(plan: Plan) -> list[Finding]:
     # A closed gate is reported separately, with the member that it holds back.
     omitted_codes = {GATE_CLOSED_CODE}
+    omitted_codes |= {*CLIENT_CODES, DATA_MAY_DIFFER, DIGEST_MISMATCH}  # Each has a check of its own.
     if plan.session_timeout is not None and plan.session_timeout >= math.ceil(LINGERING_WORST_GAP):
         # Such sessions are at risk only because the pods do not linger, which has its own check.
         omitted_codes.add("session-timeout")
@@ -301,4 +305,6 @@ def _build_advice(consequence: str, blockers: Iterable[Finding | Gate]) -> str:
 
 
 def _list_fix_commands(blockers: Iterable[Finding | Gate]) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(blocker.command for blocker in blockers if blocker.command))
+    # The command for different data only compares it.
+    fixable = (blocker for blocker in blockers if isinstance(blocker, Gate) or blocker.code != DATA_DIFFERS)
+    return tuple(dict.fromkeys(blocker.command for blocker in fixable if blocker.command))

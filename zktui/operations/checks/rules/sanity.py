@@ -34,8 +34,8 @@ def list_skipped_write_checks(inventory: Inventory) -> Iterable[SkippedCheck]:
     """Yield the checks that need the write check, if it was not run."""
     if inventory.write_check.value is None:
         reason = "Skipped: needs writes. Run with --writes."
-        yield SkippedCheck("sanity.write", Chapter.SANITY, _WRITE_TITLE, reason)
-        yield SkippedCheck("sanity.read", Chapter.SANITY, _READ_TITLE, reason)
+        yield SkippedCheck("sanity.write", Chapter.SANITY, _WRITE_TITLE, reason, needs_writes=True)
+        yield SkippedCheck("sanity.read", Chapter.SANITY, _READ_TITLE, reason, needs_writes=True)
 
 
 def _check_sync(inventory: Inventory) -> Check:

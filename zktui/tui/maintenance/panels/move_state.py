@@ -40,6 +40,8 @@ class Move(Struct, frozen=True):
     """The replacement, or else the evicted pod while it exists."""
     label: str = ""
     """The name for sentences, which has the namespace if the run spans several."""
+    is_compared: bool = True
+    """Whether the run compares the replacement's data with that of the other members."""
 
     @property
     def name(self) -> str:
@@ -87,7 +89,9 @@ def list_moves(run: Run, members: Mapping[EnsembleKey, Sequence[Member]], now: f
             if pod.member and (pod.step.is_possibly_down or pod.step is PodStep.REJOINED):
                 ensemble_members = members.get(pod.ensemble) if pod.ensemble is not None else None
                 move = _build_move(node.name, pod, ensemble_members, now)
-                moves.append(replace(move, label=run.plan.name_pod(pod.key)))
+                moves.append(
+                    replace(move, label=run.plan.name_pod(pod.key), is_compared=run.plan.options.compares_data)
+                )
     return tuple(moves)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from zktui.core.advice import command_hints
+from zktui.maintenance.gates.phrases import describe_sync_state
 from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.outcome import RunOutcome
@@ -89,7 +90,8 @@ def build_move_row(move: Move) -> PageRow:
         case MoveStatus.REJOINED:
             mark = OK_MARK
             tone = Tone.SAFE
-            text = f"{move.label} rejoined{location}, in sync{pod.describe_downtime()}"
+            state = describe_sync_state(is_compared=move.is_compared)
+            text = f"{move.label} rejoined{location}, {state}{pod.describe_downtime()}"
         case MoveStatus.UP:
             mark = "●"
             tone = Tone.SAFE

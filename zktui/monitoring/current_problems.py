@@ -1,0 +1,28 @@
+"""Measures one ensemble, and returns its problems, for a command that can wait a few seconds."""
+
+from __future__ import annotations
+
+import asyncio
+
+from zktui.core.diagnosis.diagnose import diagnose_all
+from zktui.core.diagnosis.problem import Problem
+from zktui.core.health.measure import measure_health
+from zktui.core.zookeeper.types import EnsembleKey
+from zktui.monitoring.activity import read_activity, read_leases
+from zktui.monitoring.member_lookups import MemberLookups
+from zktui.session import Session
+from zktui.util.structs import replace
+
+
+async def measure_problems(session: Session, key: EnsembleKey) -> tuple[Problem, ...]:
+    ensemble = session.store.rebuild_view().get_ensemble(key)
+    if ensemble is None:
+        return ()
+    health, leases = await asyncio.gather(
+        measure_health(session.members, session.cluster, session.clock, ensemble), read_leases(session, [key.namespace])
+    )
+
+    cluster = session.store.rebuild_view()
+    view = replace(cluster, ensembles=(cluster.get_ensemble(key) or ensemble,))
+    lookups, activity = await asyncio.gather(MemberLookups(session).read(view), read_activity(session, view, leases))
+    return diagnose_all(view, lookups, activity, {key: health})[key]

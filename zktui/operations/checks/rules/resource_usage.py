@@ -1,0 +1,50 @@
+"""Shows each server container's memory and CPU throttling. Both are high on many healthy servers, so neither warns."""
+
+from __future__ import annotations
+
+from zktui.operations.checks.inventory.cgroup import FIRST_READING, SECOND_READING, CgroupReading, get_reading
+from zktui.operations.checks.inventory.model import Inventory
+from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
+from zktui.util.text import format_size
+
+
+def check_resource_usage(inventory: Inventory) -> Check:
+    evidence: list[CheckEvidence] = []
+    for pod in inventory.pods:
+        inspection = inventory.get_inspection(pod.name)
+        first = get_reading(inspection, FIRST_READING)
+        phrases = (_describe_memory(first), _describe_throttling(first, get_reading(inspection, SECOND_READING)))
+        if text := "; ".join(filter(None, phrases)):
+            evidence.append(CheckEvidence(pod.name, CheckResult.PASS, text))
+
+    return Check(
+        code="process.usage",
+        chapter=Chapter.PROCESS,
+        title="Memory use and CPU throttling",
+        evidence=tuple(evidence),
+        manual_command="kubectl exec zk-0 -- cat /sys/fs/cgroup/memory.current /sys/fs/cgroup/cpu.stat",
+        unmeasured_reason=None if evidence else "no container shows its cgroup",
+    )
+
+
+def _describe_memory(reading: CgroupReading) -> str | None:
+    if reading.memory is None:
+        return None
+    used = format_size(reading.memory)
+    if not reading.memory_limit:
+        return f"memory {used}, no limit"
+    return f"memory {used} of {format_size(reading.memory_limit)} ({reading.memory / reading.memory_limit:.0%})"
+
+
+def _describe_throttling(first: CgroupReading, second: CgroupReading) -> str | None:
+    """Give the share since the start too, because the check's own commands use CPU between its readings."""
+    if first.periods is None or first.throttled_periods is None:
+        return None
+    if not first.periods:
+        return "no CPU limit"
+
+    text = f"CPU throttled in {first.throttled_periods / first.periods:.0%} of the periods since its start"
+    if second.periods is None or second.throttled_periods is None or second.periods <= first.periods:
+        return text
+    throttled = second.throttled_periods - first.throttled_periods
+    return f"{text}, and in {throttled} of {second.periods - first.periods} during this check"
