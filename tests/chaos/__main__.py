@@ -1,4 +1,4 @@
-"""`make chaos`: run every workload under every fault, or a soak test."""
+"""`make chaos`: run every workload under every fault, a soak test, or a test for false alarms."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.chaos.faults import FAULTS
+from tests.chaos.silence import run_silence
 from tests.chaos.soak import run_soak
 from tests.chaos.workloads import WORKLOADS, WorkloadResult, run_workload
 from tests.scenarios.cluster import ScenarioCluster
@@ -27,12 +28,18 @@ def main() -> int:
     parser.add_argument("--play", action="append", choices=WORKLOADS, help="run only this workload")
     parser.add_argument("--fault", action="append", choices=FAULTS, help="run only this fault")
     parser.add_argument("--soak", type=float, metavar="SECONDS", help="run a soak test of this length instead")
+    parser.add_argument("--healthy", type=float, metavar="SECONDS", help="look for false alarms for this long instead")
     args = parser.parse_args()
     folder = Path(tempfile.mkdtemp(prefix="zktui-chaos-"))
     if args.soak:
         soak_result = run_soak(folder, args.soak, args.seed)
         sys.stdout.write(str(soak_result))
         return 1 if soak_result.problems else 0
+    if args.healthy:
+        done, alarms = run_silence(folder, args.healthy, args.seed)
+        sys.stdout.writelines(f"{count} {what}\n" for what, count in sorted(done.items()))
+        sys.stdout.writelines(f"{line}\n" for line in (*alarms, f"{len(alarms)} alarms"))
+        return 1 if alarms else 0
     started_at = time.monotonic()
     # The longest workloads are listed last, so start from the end.
     jobs = iter([(name, fault) for name in reversed(args.play or [*WORKLOADS]) for fault in args.fault or FAULTS])

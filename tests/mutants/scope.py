@@ -1,4 +1,4 @@
-"""The code that decides whether something is changed, and the unit tests that may catch a change to it."""
+"""The code that decides on a change or on a warning about health, and the unit tests that may catch a change to it."""
 
 from __future__ import annotations
 
@@ -13,6 +13,31 @@ GROUPS: dict[str, dict[str, str]] = {
         "core/zookeeper/quorum.py": WHOLE_MODULE,
         "core/zookeeper/quorum_verifier.py": WHOLE_MODULE,
         "core/zookeeper/types.py": r"MemberReport\.",
+    },
+    "health": {
+        "core/diagnosis/rules/clients.py": WHOLE_MODULE,
+        "core/diagnosis/rules/data.py": WHOLE_MODULE,
+        "core/health/connection_limit.py": WHOLE_MODULE,
+        "core/health/data_reader.py": WHOLE_MODULE,
+        "core/health/measure.py": WHOLE_MODULE,
+        "core/health/model.py": WHOLE_MODULE,
+        "core/health/monitor.py": WHOLE_MODULE,
+        "core/health/open_files.py": WHOLE_MODULE,
+        "core/health/pauses.py": WHOLE_MODULE,
+        "core/health/signals.py": WHOLE_MODULE,
+        "core/zookeeper/data_comparison.py": WHOLE_MODULE,
+        "maintenance/engine/data_check.py": r"fail_if_data_differs$",
+        "maintenance/gates/member_health.py": WHOLE_MODULE,
+        "maintenance/snapshot/comparisons.py": WHOLE_MODULE,
+    },
+    "load": {
+        "core/load/client_pods.py": WHOLE_MODULE,
+        "core/load/clients.py": WHOLE_MODULE,
+        "core/load/history.py": WHOLE_MODULE,
+        "core/load/meter.py": WHOLE_MODULE,
+        "core/load/model.py": WHOLE_MODULE,
+        "core/load/monitor.py": WHOLE_MODULE,
+        "core/load/recent.py": WHOLE_MODULE,
     },
     "gates": {
         "maintenance/gates/data_loss.py": WHOLE_MODULE,

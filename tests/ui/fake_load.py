@@ -9,7 +9,7 @@ from tests.ui.fake_cluster import FakeMembers
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.interfaces.deltas import PollResult
 from zktui.core.zookeeper.metrics import ClientConnection, RequestCount, ServerMetrics, Timing, WorkCounters
-from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
+from zktui.core.zookeeper.types import MemberDetail, MemberReport, ServerMode, Zxid
 
 
 @dataclass(kw_only=True)
@@ -81,6 +81,7 @@ class LoadedMembers(FakeMembers):
             outstanding=server.outstanding,
             znodes=127,
             source="srvr",
+            detail=MemberDetail(metrics=ServerMetrics(), at=now // 60 * 60) if server.has_sources else None,
             requests=RequestCount(now, server.received, server.own, self.own_sessions),
         )
 

@@ -80,7 +80,7 @@ class FakeMaintenanceService:
         self.scan_count += 1
         return self.unfinished_runs
 
-    async def remediate(self, action: Action, confirmation: str = "") -> str:
+    async def remediate(self, action: Action, confirmation: str = "", acknowledged=frozenset()) -> str:
         self.remediations.append((action, confirmation))
         if self.action_error is not None:
             raise self.action_error

@@ -12,12 +12,13 @@ from msgspec import Struct
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.select_ensemble import select_ensemble
-from zktui.cli.handlers.status import FIRST_POLL_TIMEOUT, is_synced
+from zktui.cli.handlers.status import FIRST_POLL_TIMEOUT, is_polled
 from zktui.cli.handlers.status_json import build_problem_document
-from zktui.core.cache.view import EnsembleView
+from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.diagnosis.problem import Problem
 from zktui.core.logs.parser import parse_log_line
 from zktui.core.zookeeper.log_quote import LogQuote
+from zktui.core.zookeeper.types import EnsembleKey
 from zktui.logs.incident.collect import IncidentEvidence, collect_evidence
 from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.incident.summary import build_summary_document
@@ -62,7 +63,7 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
 
     view = await select_ensemble(session)
     evidence, _ = await asyncio.gather(
-        collect_evidence(session.incident_sources, view, since, until), _wait_for_polls(session)
+        collect_evidence(session.incident_sources, view, since, until), _wait_for_polls(session, view.key)
     )
     # This comes last, because reading long logs delays the polls.
     problems = await measure_problems(session, view.key)
@@ -80,9 +81,13 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
     return EXIT_FAILED if evidence.missing else EXIT_OK
 
 
-async def _wait_for_polls(session: Session) -> None:
+async def _wait_for_polls(session: Session, key: EnsembleKey) -> None:
+    def has_reports(view: ClusterView) -> bool:
+        ensemble = view.get_ensemble(key)
+        return ensemble is None or is_polled(ensemble)
+
     with suppress(TimeoutError):
-        await session.store.wait_for(is_synced, FIRST_POLL_TIMEOUT)
+        await session.store.wait_for(has_reports, FIRST_POLL_TIMEOUT)
 
 
 def _format_incident(

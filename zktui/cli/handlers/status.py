@@ -275,7 +275,7 @@ def is_synced(view: ClusterView) -> bool:
     """Return whether every source has reported, and every running member has been polled once."""
     if not view.is_loaded or SourceKind.OTHER_PODS not in view.sources or view.unresolved_groups:
         return False
-    return all(_is_polled(ensemble) for ensemble in view.polled_ensembles)
+    return all(is_polled(ensemble) for ensemble in view.polled_ensembles)
 
 
 def _is_leader_settled(view: ClusterView) -> bool:
@@ -289,7 +289,7 @@ def _is_leader_settled(view: ClusterView) -> bool:
     return True
 
 
-def _is_polled(ensemble: EnsembleView) -> bool:
+def is_polled(ensemble: EnsembleView) -> bool:
     running = [member for member in ensemble.members if member.pod.phase == "Running" and not member.pod.is_terminating]
     if any(member.report.mode is ServerMode.UNKNOWN and not member.report.error for member in running):
         return False

@@ -41,14 +41,14 @@ class DataReader:
         if comparison is None:
             return None
         comparison = await self.advance(comparison, [member.pod for member in members], seconds)
-        return replace(comparison, is_out_of_time=comparison.is_open)
+        return replace(comparison, is_over=True)
 
     async def advance(self, comparison: DataComparison, pods: Sequence[Pod], seconds: float) -> DataComparison:
         """Continue a comparison while it is open. After the first poll, none begins later than in `seconds`."""
         uids = {server.pod_uid for server in comparison.servers}
         compared = {pod.name: pod for pod in pods if pod.uid in uids}
         if comparison.reference not in compared:
-            return replace(comparison, is_out_of_time=True)
+            return replace(comparison, is_over=True)
 
         end = self._clock.now() + seconds
         while comparison.is_open:
@@ -59,7 +59,7 @@ class DataReader:
             delay = self._choose_delay(comparison)
             next_at = self._clock.now() + delay
             if next_at > comparison.started_at + TIME_LIMIT:
-                return replace(comparison, is_out_of_time=comparison.is_open)
+                return replace(comparison, is_over=True)
             if not comparison.is_open or next_at > end:
                 break
             await self._clock.sleep(delay)

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Sequence
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.health.connection_limit import find_clients_at_limit, list_refusing
 from zktui.core.health.data_reader import DataReader
-from zktui.core.health.model import ClientAtLimit, Health, SignalLevel
+from zktui.core.health.model import UNMEASURED, ClientAtLimit, Health, SignalLevel
 from zktui.core.health.signals import assess_members
 from zktui.core.interfaces import Clock, MemberClient
 from zktui.core.load.client_pods import ClientPods, PodLocator
@@ -56,66 +55,68 @@ class _Measurement:
             meter.forget_readings(self._started_at)
 
     async def run(self) -> Health:
-        members = self._history.list_measured()
-        if members:
-            async with asyncio.TaskGroup() as group:
-                reads = group.create_task(self._take_readings(members))
-                limit = group.create_task(self._clock.sleep(TIME_LIMIT))
-                polls = [group.create_task(self._keep_polling(member)) for member, _ in members]
-                await asyncio.wait((reads, limit), return_when=asyncio.FIRST_COMPLETED)
-                for task in (reads, limit, *polls):
-                    task.cancel()
+        if not self._history.list_serving():
+            return UNMEASURED
+
+        async with asyncio.TaskGroup() as group:
+            reads = group.create_task(self._take_readings())
+            limit = group.create_task(self._clock.sleep(TIME_LIMIT))
+            polls = [group.create_task(self._keep_polling(member)) for member, _ in self._history.list_measured()]
+            await asyncio.wait((reads, limit), return_when=asyncio.FIRST_COMPLETED)
+            for task in (reads, limit, *polls):
+                task.cancel()
         return self._assess()
 
     def _assess(self) -> Health:
         members = assess_members(self._history, self._clock.now())
         return Health(members=members, clients_at_limit=self._clients_at_limit)
 
-    async def _take_readings(self, members: Sequence[tuple[Member, MemberMeter]]) -> None:
-        await self._read_counters(members)
+    async def _take_readings(self) -> None:
+        await self._read_counters()
         if not self._shows_activity() and self._may_have_clients():
             await self._sleep_until(IDLE_SECONDS)
         if not self._shows_activity():
             return
 
         await self._sleep_until(READING_INTERVAL)
-        await self._read_counters(members)
+        await self._read_counters()
         health = self._assess()
         if not health.has_level(SignalLevel.UNDECIDED):
             return
 
-        refusing = [member for member, _ in members if member.pod.name in list_refusing(health)]
+        refusing = [member for member in self._view.members if member.pod.name in list_refusing(health)]
         async with asyncio.TaskGroup() as group:
             for member in refusing:
                 group.create_task(self._look_up_clients(member))
             await self._sleep_until(2 * READING_INTERVAL)
-            await self._read_counters(members)
+            await self._read_counters()
 
     async def _sleep_until(self, seconds: float) -> None:
         await self._clock.sleep(max(0.0, self._started_at + seconds - self._clock.now()))
 
     def _may_have_clients(self) -> bool:
-        return any(meter.connections != 0 for _, meter in self._history.list_measured())
+        return any(meter.connections != 0 for _, meter in self._history.list_serving())
 
     def _shows_activity(self) -> bool:
         """Return whether a second reading could show a problem."""
         now = self._clock.now()
-        for member, meter in self._history.list_measured():
+        for member, meter in self._history.list_serving():
             report = member.report
             first = self._first_reports.get(member.pod.uid, report)
             latest = meter.recent.get_latest(now)
             has_refused = latest is not None and bool(latest.metrics.refused_connections)
             has_requests = meter.is_busy(now) or report.zxid != first.zxid or bool(report.outstanding)
-            if has_refused or has_requests or report.has_timed_out:
+            if has_refused or has_requests:
                 return True
         return self._assess().has_level(SignalLevel.UNDECIDED)
 
-    async def _read_counters(self, members: Sequence[tuple[Member, MemberMeter]]) -> None:
+    async def _read_counters(self) -> None:
         async def read(member: Member, meter: MemberMeter) -> None:
             reply = await self._client.read_counters(self._view.ensemble, member.pod, READING_INTERVAL)
             meter.add_counters(reply, self._clock.now())
 
-        await asyncio.gather(*(read(member, meter) for member, meter in members if meter.can_report_metrics))
+        serving = self._history.list_serving()
+        await asyncio.gather(*(read(member, meter) for member, meter in serving if meter.can_report_metrics))
 
     async def _keep_polling(self, member: Member) -> None:
         while True:

@@ -22,6 +22,7 @@ from zktui.core.zookeeper.data_comparison import (
     begin_comparison,
     has_unequal_counts,
     identify_servers,
+    reopen,
 )
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.util.concurrency import spawn_task
@@ -110,6 +111,8 @@ class HealthMonitor:
         reader = DataReader(self._members, self._clock, view.ensemble)
         pods = [member.pod for member in view.members]
         comparison = begin_comparison(view.ensemble, view.members, self._clock.now())
+        if comparison is not None and tracked.data is not None:
+            comparison = reopen(comparison)
         while comparison is not None:
             comparison = await reader.advance(comparison, pods, COMPARISON_SLICE)
             tracked.data = _choose_standing(tracked.data, comparison)

@@ -11,6 +11,8 @@ from zktui.core.kube.objects import Pod
 
 CACHE_TTL = 60.0
 """Seconds after which an address is looked up again, because another pod may have it by then."""
+_LOOPBACK_NETWORKS = (ipaddress.ip_network("127.0.0.0/24"), ipaddress.ip_network("::1/128"))
+"""Where probes, port-forwards and sidecar proxies connect from. The demo's pods have other addresses in 127.0.0.0/8."""
 _IPV6_COLONS = 7
 """Java writes all eight groups of an IPv6 address, and before version 14 appends the port without brackets."""
 
@@ -74,7 +76,7 @@ def is_loopback(ip: str) -> bool:
     parsed = _parse_ip(ip)
     if isinstance(parsed, ipaddress.IPv6Address):
         parsed = parsed.ipv4_mapped or parsed
-    return parsed is not None and parsed.is_loopback
+    return parsed is not None and any(parsed in network for network in _LOOPBACK_NETWORKS)
 
 
 def _parse_ip(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:

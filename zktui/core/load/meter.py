@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 from zktui.core.interfaces import NoResponse, Rejection, Reply
 from zktui.core.load.model import MemberLoad
-from zktui.core.load.recent import PollTime, RecentPolls, RecentReadings
-from zktui.core.zookeeper.metrics import ServerMetrics, WorkCounters
+from zktui.core.load.recent import RecentPolls, RecentReadings
+from zktui.core.zookeeper.metrics import PollTime, ServerMetrics, WorkCounters
 from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
 
 RATE_SECONDS = 4.5

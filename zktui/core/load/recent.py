@@ -7,7 +7,7 @@ from collections.abc import Callable
 from itertools import pairwise
 from typing import NamedTuple
 
-from zktui.core.zookeeper.metrics import ServerMetrics, Timing, WorkCounters
+from zktui.core.zookeeper.metrics import PollTime, ServerMetrics, Timing, WorkCounters
 from zktui.core.zookeeper.types import MemberReport
 from zktui.util.structs import replace
 
@@ -30,16 +30,6 @@ class Step(NamedTuple):
     start: float
     end: float
     change: Timing
-
-
-class PollTime(NamedTuple):
-    at: float
-    duration: float
-    has_timed_out: bool = False
-
-    @property
-    def end(self) -> float:
-        return self.at + self.duration
 
 
 class RecentReadings:
@@ -94,15 +84,19 @@ class RecentPolls:
         """Differs between members that zktui reaches in different ways, such as by exec."""
 
     def add(self, report: MemberReport) -> None:
-        """Take a report, unless it overlaps the last one and so shows the same delay."""
         is_loaded_by_zktui = report.requests is not None and report.requests.own is None
-        if is_loaded_by_zktui or not (report.has_serving_role or report.has_timed_out):
+        if is_loaded_by_zktui:
             return
-        if self.polls and report.at <= self.polls[-1].end:
-            return
-
         if report.has_serving_role:
             self.route = report.note
-        self.polls.append(PollTime(report.at, report.duration, report.has_timed_out))
-        while report.at - self.polls[0].at > POLL_SECONDS:
+        for poll in (report.previous_poll, report.poll_time):
+            if poll is not None:
+                self._add_poll(poll)
+
+    def _add_poll(self, poll: PollTime) -> None:
+        """Take a poll, unless it overlaps the last one and so shows the same delay."""
+        if self.polls and poll.at <= self.polls[-1].end:
+            return
+        self.polls.append(poll)
+        while poll.at - self.polls[0].at > POLL_SECONDS:
             self.polls.popleft()

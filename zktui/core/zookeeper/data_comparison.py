@@ -87,8 +87,8 @@ class DataComparison(Struct, frozen=True, kw_only=True):
     """The last readings of each member's `digest_mismatches_count`."""
     mismatches_read_at: float = float("-inf")
     is_exact: bool = True
-    """Whether every agreement so far left no room for a difference."""
-    is_out_of_time: bool = False
+    """Whether the reference's count stood still in each comparison that agreed, so that it hid no difference."""
+    is_over: bool = False
 
     @property
     def differing(self) -> list[str]:
@@ -114,7 +114,7 @@ class DataComparison(Struct, frozen=True, kw_only=True):
     @property
     def is_open(self) -> bool:
         """Whether more comparisons are due."""
-        if self.is_out_of_time or self.differing:
+        if self.is_over or self.differing:
             return False
         return self.has_disagreement or any(streak.undecided < MAX_UNDECIDED for streak in self.streaks.values())
 
@@ -167,24 +167,27 @@ def _choose_reference(members: Sequence[Member]) -> str:
 
 
 def begin_comparison(ensemble: Ensemble, members: Iterable[Member], now: float) -> DataComparison | None:
-    """Compare the members' last reports, which settles an idle ensemble. Return None if there are no two to compare."""
+    """Compare the members' last reports, which is often enough. Return None if there are no two to compare."""
     comparable = list_comparable(members)
     if len(comparable) < 2:
         return None
 
     reference = _choose_reference(comparable)
     sizes = _map_tree_sizes(member.report for member in comparable)
-    streaks: dict[str, Streak] = {}
-    for name, size in sizes.items():
-        if not _has_equal_zxid(size, sizes[reference]) or _subtract_counts(size, sizes[reference]):
-            streaks[name] = Streak()
+    unequal = (name for name, size in sizes.items() if _subtract_counts(size, sizes[reference]))
     return DataComparison(
         servers=identify_servers(ensemble, comparable),
         reference=reference,
         started_at=now,
         counts={name: size.znodes for name, size in sizes.items()},
-        streaks=streaks,
+        streaks=dict.fromkeys(unequal, Streak()),
     )
+
+
+def reopen(comparison: DataComparison) -> DataComparison:
+    """Compare every member again, because two polls at different zxids can show equal counts by chance."""
+    others = (name for name in comparison.counts if name != comparison.reference)
+    return replace(comparison, streaks=dict.fromkeys(others, Streak()))
 
 
 def has_unequal_counts(members: Iterable[Member], *, beyond_lag: bool = False) -> bool:

@@ -19,6 +19,18 @@ class RequestCount(Struct, frozen=True):
     """How many sessions zktui had asked any server for by then."""
 
 
+class PollTime(Struct, frozen=True):
+    """When a request was sent to a server, and the seconds that zktui waited for its reply."""
+
+    at: float
+    duration: float
+    has_timed_out: bool = False
+
+    @property
+    def end(self) -> float:
+        return self.at + self.duration
+
+
 class Timing(Struct, frozen=True):
     """A number of finished operations, and the milliseconds that they took together."""
 

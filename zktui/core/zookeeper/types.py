@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import OwnerReference, Pod, PodKey, StatefulSet
 from zktui.core.kube.owners import owns_pod
-from zktui.core.zookeeper.metrics import RequestCount, ServerMetrics
+from zktui.core.zookeeper.metrics import PollTime, RequestCount, ServerMetrics
 from zktui.core.zookeeper.server_address import host_matches_pod
 from zktui.core.zookeeper.timing import DEFAULT_INIT_LIMIT, DEFAULT_SYNC_LIMIT, DEFAULT_TICK_TIME, ServerTiming
 from zktui.util.structs import replace
@@ -127,6 +127,8 @@ class MemberReport(Struct, frozen=True):
     has_ambiguous_connections: bool = False
     """Whether `connections` is None only because zktui opened or closed another connection during the poll."""
     requests: RequestCount | None = None
+    previous_poll: PollTime | None = None
+    """The poll before this one. The next poll follows a late reply at once, so no view may have shown that reply."""
 
     @property
     def has_serving_role(self) -> bool:
@@ -137,6 +139,15 @@ class MemberReport(Struct, frozen=True):
     def has_timed_out(self) -> bool:
         """Whether the reply did not come in time. The server may be hung, or may be serving on a busy machine."""
         return self.mode is ServerMode.UNREACHABLE and self.duration >= MIN_TIMEOUT_DURATION
+
+    @property
+    def poll_time(self) -> PollTime | None:
+        """How long the server took, if it was serving or may have been."""
+        return (
+            PollTime(self.at, self.duration, self.has_timed_out)
+            if self.has_serving_role or self.has_timed_out
+            else None
+        )
 
     def age(self, now: float) -> float:
         return max(0.0, now - self.at)

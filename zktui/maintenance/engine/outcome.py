@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.maintenance.engine.protection import is_temporary
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus
@@ -37,6 +38,10 @@ def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
         verb = "are" if len(degraded) > 1 else "is"
         headline += f", but {summarize_names(degraded)} {verb} degraded"
 
+    sessions = run.sessions
+    if run.reason_code == DATA_DIFFERS:  # The members would not agree on the number.
+        sessions = tuple(replace(count, ephemerals_after=None) for count in sessions)
+
     remaining = tuple(node.name for node in run.nodes if not node.step.is_finished)
     return RunOutcome(
         f"{headline}.",
@@ -51,7 +56,7 @@ def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
         namespace=state.primary_namespace,
         not_back=_list_not_back(run) if is_done else (),
         crowded=tuple(node for condition in conditions for node in condition.crowded),
-        sessions=run.sessions,
+        sessions=sessions,
     )
 
 

@@ -124,7 +124,8 @@ class LocalEnsemble:
         for name in self.hosts:
             self.start(name)
 
-    def start(self, name: str) -> None:
+    def start(self, name: str, distribution: zk_distribution.ZooKeeperDistribution | None = None) -> None:
+        distribution = distribution or self._distribution
         ordinal = int(name.removeprefix("zk-"))
         server_dir = self._folder / name
         (server_dir / "data").mkdir(parents=True, exist_ok=True)
@@ -136,8 +137,8 @@ class LocalEnsemble:
             f"clientPortAddress={self.hosts[name]}\ndataDir={server_dir / 'data'}\nsnapCount=1000000\n"
             f"4lw.commands.whitelist={self._whitelist}\njute.maxbuffer=67108864\n" + "\n".join(server_lines) + "\n"
         )
-        java = [str(self._distribution.java), "-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
-        java += ["-Djute.maxbuffer=67108864", *self._jvm_options, "-cp", self._distribution.classpath]
+        java = [str(distribution.java), "-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+        java += ["-Djute.maxbuffer=67108864", *self._jvm_options, "-cp", distribution.classpath]
         self.start_times[name] = time.time()
         with (server_dir / "out").open("ab") as out:
             self.processes[name] = subprocess.Popen(

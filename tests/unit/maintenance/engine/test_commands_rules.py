@@ -127,7 +127,7 @@ AGENT_MISSING = AFTER_HOLD.at(baseline=NO_AGENT).also_read(daemonsets={("default
         ),
         "discarding a member's data": row(
             STRANDED.own_cordon(NodeStep.HOLD).given(hold=ASK, dwell=0),
-            command=remediate(find_discard_action(STRANDED.get_pod("zk-0"), STRANDED.snapshot)),
+            command=remediate(find_discard_action(STRANDED.get_pod("zk-0"), STRANDED.snapshot, STRANDED.ensemble)),
             word="zk-0",
             other="zk-1",
             sent="delete PVC data",

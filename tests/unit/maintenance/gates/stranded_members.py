@@ -36,6 +36,6 @@ def make_stranded_member_world() -> SimWorld:
 def get_discard_action(world: SimWorld) -> Action:
     snapshot = read_full_snapshot(world)
     pod = next(p for p in snapshot.get_member_pods(world.get_ensemble()) if p.name == "zk-1")
-    action = find_discard_action(pod, snapshot)
+    action = find_discard_action(pod, snapshot, world.get_ensemble())
     assert action is not None
     return action

@@ -230,7 +230,7 @@ def test_pending_pod_without_known_volumes_gets_no_discard_action() -> None:
     world = make_world()
     snapshot = edit_members(world, lambda p: replace(p, node="", phase="Pending"))(read_full_snapshot(world))
     pod = snapshot.get_member_pods(world.get_ensemble())[0]
-    assert find_discard_action(pod, snapshot) is None
+    assert find_discard_action(pod, snapshot, world.get_ensemble()) is None
 
 
 # -- outside a run --

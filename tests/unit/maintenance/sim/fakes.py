@@ -285,6 +285,8 @@ class FakeMemberClient:
     local_sessions: int = 0
     tried: list[tuple[float, PeerPath]] = field(default_factory=list)
     data_bytes: int | None = None
+    znodes: dict[str, int] = field(default_factory=dict)
+    """The znode count that each member reports, by pod name."""
 
     async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
         at = self.clock.now()
@@ -295,7 +297,7 @@ class FakeMemberClient:
             return MemberReport(pod.key, at, ServerMode.UNREACHABLE, error="timed out")
         report = self.world.get_report(sim_pod)
         await self.clock.sleep(0.01)
-        return MemberReport(pod.key, at, report.mode, report.zxid, source="srvr")
+        return MemberReport(pod.key, at, report.mode, report.zxid, znodes=self.znodes.get(pod.name), source="srvr")
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         at = self.clock.now()

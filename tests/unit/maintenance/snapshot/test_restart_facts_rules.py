@@ -8,6 +8,7 @@ from tests.tables import for_each, row
 from tests.unit.clocks import FakeClock
 from tests.unit.core.builders import make_storage
 from tests.unit.maintenance.cases import NOW, ONE
+from zktui.core.health.model import Health, MemberHealth
 from zktui.core.interfaces import NoResponse
 from zktui.core.kube.objects import Container, PodSpec
 from zktui.core.zookeeper.types import MemberDetail, MemberStorage, ServerMode
@@ -103,4 +104,5 @@ async def test_container_findings(case, has_exec, codes):
 
 async def test_known_storage_and_findings_are_kept_at_any_age():
     known = RestartFacts(found_full(age=900).snapshot.storage, findings=(Finding(FindingLevel.WARN, "known"),))
+    known = replace(known, health={RISKY.ensemble.key: Health(members={"zk-0": MemberHealth()})})
     assert await read(RISKY, make_members(), known=known) == known

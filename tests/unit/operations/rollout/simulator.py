@@ -82,6 +82,8 @@ class RolloutSimulator:
     """What an inspection finds, by pod name."""
     missing: set[str] = field(default_factory=set)
     """The names of the ConfigMaps and Secrets that do not exist."""
+    znodes: dict[str, int] = field(default_factory=dict)
+    """The znode count that each member reports, by pod name."""
     expired: dict[str, int] = field(default_factory=dict)
     """The sessions that each server has expired, by pod UID."""
     lease: Lease | None = None
@@ -317,7 +319,8 @@ class _FakeMemberClient:
         if sim.servers[pod.name].standalone or sim.replicas == 1:
             mode = ServerMode.STANDALONE
         mntr = MemberDetail(synced_followers=sim.synced_followers)
-        return MemberReport(pod.key, sim.time, mode, Zxid(sim.epoch << 32 | sim.zxid_counter), detail=mntr)
+        zxid = Zxid(sim.epoch << 32 | sim.zxid_counter)
+        return MemberReport(pod.key, sim.time, mode, zxid, znodes=sim.znodes.get(pod.name), detail=mntr)
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         if self.sim.replicas == 1:

@@ -293,6 +293,8 @@ class MemberWatcher:
             if has_started_serving and ensemble.key in state.configs:
                 state.configs[ensemble.key].due = 0.0  # A server can report its voter list only once it serves.
 
+        if member.report is not None:
+            report = replace(report, previous_poll=member.report.poll_time)
         member.report = report
         member.reached = reached
         state.queue_report(ensemble, pod, report)

@@ -16,6 +16,7 @@ from zktui.core.health.model import MemberHealth, Signal, SignalLevel
 from zktui.core.zookeeper.data_comparison import DataVerdict
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult
+from zktui.operations.checks.rules.resource_usage import check_resource_usage
 from zktui.util.structs import replace
 
 HEALTH_CHAPTERS = frozenset({Chapter.SANITY, Chapter.STORAGE, Chapter.PROCESS})
@@ -32,7 +33,7 @@ class _SignalCheck(Struct, frozen=True, kw_only=True):
     """What measuring the signal needs."""
 
 
-_SIGNAL_CHECKS = (
+SIGNAL_CHECKS = (
     _SignalCheck(
         code="sanity.latency",
         chapter=Chapter.SANITY,
@@ -92,8 +93,9 @@ def check_health(inventory: Inventory) -> Iterable[Check]:
     yield _check_data(inventory, list(data.find_data_problems(facts)))
 
     problems = list(clients.find_client_problems(facts))
-    for spec in _SIGNAL_CHECKS:
+    for spec in SIGNAL_CHECKS:
         yield _check_signal(inventory, spec, [problem for problem in problems if problem.code == spec.problem_code])
+    yield check_resource_usage(inventory)
 
 
 def _get_poll_time(inventory: Inventory) -> float:

@@ -32,7 +32,6 @@ from zktui.operations.checks.rules.fixes import (
     describe_fix,
     list_patchable_groups,
 )
-from zktui.operations.checks.rules.resource_usage import check_resource_usage
 from zktui.operations.checks.rules.update_strategy import check_revisions, check_update_strategy
 
 HEAP_OVERHEAD_FACTOR = Decimal("1.25")
@@ -46,7 +45,6 @@ def check_process(inventory: Inventory) -> Iterable[Check]:
     yield _check_data_dir_access(inventory)
     yield _check_resources(inventory)
     yield _check_heap(inventory)
-    yield check_resource_usage(inventory)
     yield check_revisions(inventory)
     yield check_update_strategy(inventory)
 

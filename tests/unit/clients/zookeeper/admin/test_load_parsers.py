@@ -10,6 +10,7 @@ from tests.unit.clients.zookeeper.servers import load_reply
 from zktui.clients.zookeeper.admin import cons, mntr
 from zktui.core.zookeeper.metrics import ClientConnection, Timing
 from zktui.core.zookeeper.types import MemberDetail
+from zktui.util.structs import replace
 
 CONS = (
     " /10.2.0.7:51234[1](queued=0,recved=11,sent=11,sid=0x1000A3b4c5d0001,lop=SETD,to=10000)\n"
@@ -31,8 +32,18 @@ def test_both_sources_give_the_same_details():
     fields = {"version": "3.9.4", "watch_count": 7, "synced_followers": 2.0, "znode_count": 5, "leader_uptime": -1}
     text = "".join(f"zk_{key}\t{value}\n" for key, value in fields.items())
     expected = MemberDetail(watches=7, synced_followers=2, znodes=5)
-    assert mntr.parse_mntr(text).detail == expected
+    assert replace(mntr.parse_mntr(text).detail, metrics=None) == expected
     assert mntr.parse_monitor(json.dumps(fields).encode()) == expected
+
+
+def test_poll_brings_the_counters_of_an_idle_server():
+    text = load_reply("mntr-3.9.4-leader")
+    counters = {"connection_rejected": 3, "digest_mismatches_count": 4, "stale_sessions_expired": 5, "sum_fsynctime": 6}
+    for key, value in counters.items():
+        text = text.replace(f"zk_{key}\t0", f"zk_{key}\t{value}")
+    metrics = mntr.parse_mntr(text).detail.metrics
+    assert (metrics.refused_connections, metrics.digest_mismatches, metrics.expired_sessions) == (3, 4, 5)
+    assert (metrics.fsyncs, metrics.open_files, metrics.work) == (Timing(0, 6), 44, None)
 
 
 def test_old_server_has_facts_but_no_counters():

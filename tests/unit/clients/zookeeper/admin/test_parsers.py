@@ -115,7 +115,7 @@ def test_parse_mntr_with_floats_and_of_follower() -> None:
     assert monitor.detail.synced_followers == 2
     follower = parse_mntr(load_reply("mntr-3.9.4-follower"))
     assert follower is not None
-    assert follower.detail == MemberDetail(
+    assert replace(follower.detail, metrics=None) == MemberDetail(
         watches=0,
         ephemerals=0,
         data_bytes=218,
@@ -327,7 +327,7 @@ def test_server_can_finish_sending_after_client_returns(
 
 def test_has_all_mntr_keys_requires_leader_only_keys() -> None:
     lines = load_reply("mntr-3.9.4-leader").splitlines()
-    last = next(index for index, line in enumerate(lines) if line.startswith("zk_stale_sessions_expired"))
+    last = next(index for index, line in enumerate(lines) if line.startswith("zk_sum_fsynctime"))
     assert not has_all_mntr_keys("\n".join(lines[:last]))
     assert not has_all_mntr_keys("\n".join(line for line in lines if not line.startswith("zk_synced_followers")))
     assert has_all_mntr_keys("\n".join(lines[: last + 1]))

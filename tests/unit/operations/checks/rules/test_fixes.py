@@ -81,9 +81,9 @@ def test_inapplicable_checks_are_skipped_with_reason() -> None:
         "strimzi": {"deploy.management", "process.update", "process.strategy"},
         "stackable": set[str](),
     }.items():
-        skipped = [item for item in check_topology(name)[1].skipped if not item.code.startswith("sanity")]
+        skipped = [item for item in check_topology(name)[1].skipped if not item.applies]
         assert {item.code for item in skipped} == codes
-        assert all(item.reason and not item.applies for item in skipped)
+        assert all(item.reason for item in skipped)
 
 
 def test_operator_managed_pods_get_advice_instead_of_fix() -> None:

@@ -52,13 +52,13 @@ def test_successful_write_check_passes() -> None:
 def test_write_and_read_checks_are_skipped_without_write_check() -> None:
     report = run_checks(make_healthy_inventory(), (Chapter.SANITY,))
     assert [c.code for c in report.checks] == ["sanity.sync"]
-    assert [(s.code, s.chapter) for s in report.skipped] == [
+    assert [(s.code, s.chapter) for s in report.skipped if s.needs_writes] == [
         ("sanity.write", Chapter.SANITY),
         ("sanity.read", Chapter.SANITY),
     ]
     assert report.result is CheckResult.PASS
     assert run_checks(make_healthy_inventory(), (Chapter.IDENTITY,)).skipped == ()
-    assert run_checks(make_inventory_with_write_check(make_write_check())).skipped == ()
+    assert not any(s.needs_writes for s in run_checks(make_inventory_with_write_check(make_write_check())).skipped)
 
 
 def test_sync_timeout_is_unknown() -> None:
