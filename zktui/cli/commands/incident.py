@@ -34,4 +34,4 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli.handlers.incident import IncidentRequest, run_incident
 
     request = IncidentRequest(since=args.since, lines=args.lines, utc=args.utc, output=args.output)
-    return run_with_session(settings, lambda session: run_incident(session, request), poll=False)
+    return run_with_session(settings, lambda session: run_incident(session, request))

@@ -1,4 +1,4 @@
-"""Older ZooKeeper releases and the Prometheus metrics provider, fetched once with Maven into the user's cache."""
+"""Older ZooKeeper releases and optional libraries, fetched once with Maven into the user's cache."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from tests.deadline import CLUSTER_DEADLINE
 from zktui.demo.kubelet import zk_distribution
 
 COPY_GOAL = zk_distribution.COPY_GOAL.replace("copy-dependencies", "copy")
+NETTY_EPOLL = "io.netty:netty-transport-classes-epoll:4.1.119.Final"
 PROMETHEUS_LIBRARIES = ("simpleclient", "simpleclient_common", "simpleclient_hotspot", "simpleclient_servlet")
 PROMETHEUS_CONFIG = (
     "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider\n"
@@ -39,6 +40,14 @@ def with_prometheus(current: zk_distribution.ZooKeeperDistribution) -> zk_distri
     if not directory.is_dir():
         provider = f"org.apache.zookeeper:zookeeper-prometheus-metrics:{current.version}"
         _download([provider, *(f"io.prometheus:{name}:0.9.0" for name in PROMETHEUS_LIBRARIES)], directory)
+    return replace(current, classpath=f"{current.classpath}:{directory}/*", cds_flags=())
+
+
+def with_netty(current: zk_distribution.ZooKeeperDistribution) -> zk_distribution.ZooKeeperDistribution:
+    """Return the release with the jar that `NettyServerCnxnFactory` needs."""
+    directory = zk_distribution.get_cache_dir().with_name(f"zookeeper-netty-{current.version}")
+    if not directory.is_dir():
+        _download([NETTY_EPOLL], directory)
     return replace(current, classpath=f"{current.classpath}:{directory}/*", cds_flags=())
 
 

@@ -243,18 +243,20 @@ class PodMemberClient:
         A member with unchanged statistics is mostly queried only for its role, over a persistent connection (see
         `RolePoller`). If that gets no reply, the role has changed or `detail` is set, a full `poll` follows at once.
         """
+        admin_wait = 0.0
         if not detail and not not_running_reason(pod):
             started_at = self._clock.now()
             self.limits.track(ensemble, pod).polled_at = time.monotonic()
             if (cached_report := await self._role_poller.confirm(pod.key)) is not None:
                 leader = self._leaders.setdefault(ensemble.key, _LeaderEvidence())
                 return await self._add_leader_evidence(ensemble, pod, PollOutcome(cached_report, reached=True), leader)
-            if timeout is None and (elapsed := self._clock.now() - started_at) >= MIN_REPLY_TIMEOUT:
-                timeout = round(DEFAULT_TIMEOUT - elapsed, 1)  # Detect a hung server as early as a direct poll would.
+            if (elapsed := self._clock.now() - started_at) >= MIN_REPLY_TIMEOUT:
+                admin_wait = elapsed
+                timeout = timeout or round(DEFAULT_TIMEOUT - elapsed, 1)  # Detect a hang as early as a direct poll.
 
         outcome = await self._poll_with_retries(ensemble, pod, timeout, detail=detail)
         self._role_poller.record_report(pod.key, outcome.report, self._endpoints.get(ensemble, pod))
-        return outcome
+        return outcome._replace(report=replace(outcome.report, admin_wait=admin_wait))
 
     def _track(self, ensemble: Ensemble, pod: Pod) -> Endpoint:
         """Register the pod's limit and ports with the limiter, and return its endpoint."""

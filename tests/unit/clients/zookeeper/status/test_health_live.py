@@ -9,7 +9,7 @@ import socket
 import struct
 import subprocess
 import time
-from contextlib import ExitStack, asynccontextmanager, closing
+from contextlib import ExitStack, asynccontextmanager, closing, suppress
 from pathlib import Path
 
 import pytest
@@ -19,7 +19,7 @@ from tests.churning_client import ChurningClient
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.steady_client import SteadyClient
 from tests.ui.fakes import FakeWorld
-from tests.unit.clients.zookeeper.releases import PROMETHEUS_CONFIG, find_release, with_prometheus
+from tests.unit.clients.zookeeper.releases import PROMETHEUS_CONFIG, find_release, with_netty, with_prometheus
 from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer
 from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
@@ -61,10 +61,11 @@ class Harness:
 
     async def poll_forever(self, pod):
         while True:
+            started_at = time.monotonic()
             outcome = await self.members.poll_for_display(self.view.ensemble, pod, detail=False)
             self.world.store.apply((PollResult(self.world.key, (outcome.report,), time.monotonic()),))
             self.problems = self._diagnose(self.monitor.update(self.world.store.get_view(), self.world.key))
-            await asyncio.sleep(max(0.0, 1.0 - outcome.report.duration))
+            await asyncio.sleep(max(0.0, started_at + 1.0 - time.monotonic()))
 
     def _diagnose(self, healths):
         problems = diagnose_all(self.world.store.get_view(), healths=healths)[self.world.key]
@@ -186,7 +187,7 @@ async def test_member_that_pauses(distribution, tmp_path, role):
                 servers.freeze(name)
                 await asyncio.sleep(0.9)
                 servers.thaw(name)
-                await asyncio.sleep(0.6)
+                await asyncio.sleep(0.45)
 
         pauses = asyncio.create_task(keep_pausing())
         assert (await harness.wait_for_problem("member-pauses")).subject == name
@@ -200,14 +201,16 @@ async def test_client_at_its_connection_limit(distribution, tmp_path, server_cla
     config = (
         f"maxClientCnxns=8\nmaxSessionTimeout=600000\nserverCnxnFactory=org.apache.zookeeper.server.{server_class}\n"
     )
-    servers = LocalEnsemble(distribution, tmp_path, 3, WORDS, config=config)
+    release = with_netty(distribution) if server_class.startswith("Netty") else distribution
+    servers = LocalEnsemble(release, tmp_path, 3, WORDS, config=config)
     async with watch(servers) as harness:
-        _, follower, _ = await harness.wait_for_roles()
-        with ExitStack() as stack:
+        leader, follower, _ = await harness.wait_for_roles()
+        with SteadyClient(servers.hosts[leader], "/write", 5, writes=True), ExitStack() as stack:
 
             async def keep_leaking():
                 while True:
-                    stack.enter_context(open_session(servers.hosts[follower], 600_000, LEAKING_ADDRESS))
+                    with suppress(ConnectionError):  # The server resets a connection that it refuses.
+                        stack.enter_context(open_session(servers.hosts[follower], 600_000, LEAKING_ADDRESS))
                     await asyncio.sleep(0.3)
 
             leak = asyncio.create_task(keep_leaking())
@@ -287,7 +290,7 @@ async def test_member_without_its_older_log(distribution, tmp_path):
     ],
 )
 async def test_healthy_members_never_differ(distribution, tmp_path, old_members, words):
-    servers = LocalEnsemble(distribution, tmp_path, 3, words)
+    servers = LocalEnsemble(distribution, tmp_path, 3, words, jvm_options=("-Dzookeeper.jmx.log4j.disable=true",))
     for name in old_members:
         servers.kill(name)
         servers.start(name, find_release(distribution, "3.4.14"))
