@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import random
 import re
-import subprocess
 import sys
 import time
 from collections import Counter
@@ -18,6 +17,7 @@ from tests.deadline import DEADLINE
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.extra_ensembles import run_kubectl
 from tests.scenarios.latency_proxy import LatencyProxy
+from tests.scenarios.terminal import Terminal
 from tests.scenarios.waits import wait_for_healthy
 from tests.steady_client import SteadyClient
 from zktui.core.diagnosis.rules.clients import CLIENT_CODES
@@ -114,15 +114,15 @@ class SilenceTest:
     def watch(self, kubeconfig):
         """Keep `zktui --plain` open."""
         self.kubeconfigs.append(kubeconfig)
-        output = kubeconfig.with_suffix(".plain.txt")
         env = {**self.cluster.build_env(), "KUBECONFIG": str(kubeconfig)}
         command = [sys.executable, "-m", "zktui", "--plain"]
-        with output.open("w") as out, subprocess.Popen(command, env=env, stdin=subprocess.PIPE, stdout=out) as process:
+        with closing(Terminal(command, env, self.cluster.folder, columns=300, rows=2000)) as terminal:
+            terminal.wait_for_text("3/3 up")
             yield
-            assert process.poll() is None, output.read_text()
-        self.alarms += [
-            f"{output.name}: {line}" for line in output.read_text().splitlines() if PROBLEM_PATTERN.search(line)
-        ]
+            output = terminal.read_screen()
+        assert "3/3 up" in output, output
+        assert "EXIT-CODE" not in output, output
+        self.alarms += [f"{kubeconfig.name}: {line}" for line in output.splitlines() if PROBLEM_PATTERN.search(line)]
 
 
 def run_silence(folder, seconds, seed):

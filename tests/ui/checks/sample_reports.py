@@ -89,7 +89,11 @@ MAINTENANCE = (
 )
 SKIPPED = (
     SkippedCheck(
-        "sanity.write", Chapter.SANITY, "Write through each member", "Skipped: needs writes. Run with --writes."
+        "sanity.write",
+        Chapter.SANITY,
+        "Write through each member",
+        "Skipped: needs writes. Run with --writes.",
+        needs_writes=True,
     ),
 )
 MIXED_REPORT = CheckReport("default", "zk", (*IDENTITY, *DISCOVERY, *STORAGE, *LOGGING_UNKNOWN, *MAINTENANCE), SKIPPED)

@@ -106,10 +106,12 @@ class PersistentVolumeController(Controller):
         self.events.record(claim, "Normal", "ProvisioningSucceeded", message, component=PROVISIONER)
 
     def _release_protection(self, claim: JsonObject) -> None:
-        """Remove the protection finalizer from a terminating PVC once no pod uses it."""
+        """Remove the protection finalizer from a terminating PVC once no scheduled pod uses it."""
         if PVC_PROTECTION_FINALIZER not in get_list(get_meta(claim), "finalizers"):
             return
         for pod in self.store.list("pods", get_namespace(claim))[0]:
+            if not get_map(pod, "spec").get("nodeName"):
+                continue
             for volume in get_list(pod, "spec", "volumes"):
                 if get_map(volume, "persistentVolumeClaim").get("claimName") == get_name(claim):
                     return

@@ -96,7 +96,7 @@ def _set_claim_owner(
 class StatefulSetController(Controller):
     """Reconciles the pods, PVCs, revisions and status of every StatefulSet."""
 
-    watched_resources: ClassVar[frozenset[str]] = frozenset({STATEFUL_SETS, "pods", CONTROLLER_REVISIONS})
+    watched_resources: ClassVar[frozenset[str]] = frozenset({STATEFUL_SETS, "pods", CLAIMS, CONTROLLER_REVISIONS})
 
     def reconcile(self) -> float | None:
         stateful_sets = [sts for sts in self.store.list(STATEFUL_SETS)[0] if not is_terminating(sts)]
@@ -173,6 +173,8 @@ class _StatefulSetSync:
                 pod = None
             if pod is None:
                 pod = self._create_pod(ordinal)
+            elif get_map(pod, "status").get("phase") == "Pending":
+                self._create_claims(get_name(pod))  # Its PVC may have been terminating when the pod was created.
             if self._ordered and (pod is None or not self._is_available(pod)):
                 return False
             can_continue = can_continue and pod is not None

@@ -101,12 +101,12 @@ class Check(Struct, frozen=True):
     """The consequences of failing and the remedy, in a sentence or two. Empty for a pass."""
     fix_commands: tuple[str, ...] = ()
     """The exact kubectl commands that fix the problem, if there are any."""
-    next_command: str | None = None
-    """A command that shows more of the problem, and changes nothing."""
     manual_command: str = ""
     """The tutorial's own command for this check."""
     inapplicable_reason: str = ""
     """Why the check does not apply to this ensemble, in which case it needs no evidence, or "" if it applies."""
+    next_command: str | None = None
+    """A command that shows more of the problem, and changes nothing."""
     unmeasured_reason: str | None = None
     """Why its signal is unavailable or undecided, in which case the check is skipped."""
     unknown_advice: str = ""

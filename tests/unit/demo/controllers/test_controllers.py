@@ -244,11 +244,14 @@ def test_pvc_is_provisioned_protected_while_in_use_and_reclaimed(
     assert disk.is_dir()
     volumes = [{"name": "d", "persistentVolumeClaim": {"claimName": "datadir-zk-0"}}]
     containers = [{"name": "c", "image": "x:1"}]
-    store.create("pods", {"metadata": {"name": "p"}, "spec": {"containers": containers, "volumes": volumes}})
+    spec = {"containers": containers, "volumes": volumes}
+    store.create("pods", {"metadata": {"name": "p"}, "spec": {**spec, "nodeName": "node-1"}})
+    store.create("pods", {"metadata": {"name": "unscheduled"}, "spec": spec})
     store.delete("persistentvolumeclaims", "default", "datadir-zk-0")
     controller.reconcile()
     assert store.find("persistentvolumeclaims", "default", "datadir-zk-0") is not None
     store.delete("pods", "default", "p")
+    store.finish_deletion("pods", "default", "p")
     controller.reconcile()
     assert store.find("persistentvolumeclaims", "default", "datadir-zk-0") is None
     assert store.list("persistentvolumes")[0] == []

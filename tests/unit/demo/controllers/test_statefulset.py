@@ -114,6 +114,13 @@ def test_deleted_pod_is_recreated_with_new_uid_and_same_pvc():
     assert sts.store.list("persistentvolumeclaims")[0] == claims
 
 
+def test_pending_pod_gets_its_missing_pvc():
+    sts = StatefulSetHarness(replicas=1)
+    sts.store.delete("persistentvolumeclaims", "default", "datadir-zk-0")
+    sts.sync()
+    assert sts.store.find("persistentvolumeclaims", "default", "datadir-zk-0") is not None
+
+
 def test_ordered_ready_recreation_waits_for_unready_lower_ordinal():
     sts = StatefulSetHarness()
     for ordinal in range(3):

@@ -6,6 +6,8 @@ from msgspec.structs import replace
 from tests.ui.fakes import FakeWorld
 from tests.unit.logs.incident.helpers import BASE_TIME, make_line, scan
 from zktui.cli.handlers.document import format_document
+from zktui.core.diagnosis.diagnose import diagnose_all
+from zktui.core.health.model import Health, MemberHealth, Signal, SignalLevel
 from zktui.core.kube.objects import ContainerExit
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.logs.incident.collect import IncidentEvidence, collect_evidence
@@ -73,6 +75,18 @@ async def test_summaries(snapshot):
         "repeated": summarize(scan_script("5:1:down 6:2:leads 20:2:down 53:1:leads")),
         **{f"lost; now {health.value}": summarize(lost, health) for health in QuorumHealth},
     } == snapshot
+
+
+async def test_summary_of_quiet_logs_does_not_deny_a_current_problem():
+    world = FakeWorld()
+    world.set_ensemble()
+    (view,) = world.store.get_view().ensembles
+    health = Health(members={"zk-0": MemberHealth(fsync_time=Signal(SignalLevel.HIGH, "300 ms per fsync"))})
+    problems = diagnose_all(world.store.get_view(), healths={view.key: health})[view.key]
+
+    summary = format_document(build_summary_document(view, IncidentEvidence(), str, problems))
+    assert "300 ms per fsync" in summary
+    assert "No incident" not in summary
 
 
 async def test_each_exit_in_the_period_is_named_once(tmp_path):
