@@ -31,6 +31,7 @@ class Server:
     version: str = "3.9.4"
     has_mntr: bool = True
     has_admin_server: bool = True
+    has_cons: bool = True
     fsync_time: float = 2
     write_time: float = 5
     read_time: float = 0.2
@@ -99,7 +100,7 @@ class Servers:
     # -- the member client
 
     async def poll(self, _ensemble, pod, timeout=1.5, *, detail=True):
-        self.requests["srvr"] += 1
+        self.requests.update(["srvr", "mntr"] if detail else ["srvr"])
         return await self._answer_poll(pod, timeout, detail=detail)
 
     async def read_counters(self, _ensemble, pod, timeout=4.0):
@@ -113,6 +114,8 @@ class Servers:
 
     async def read_connections(self, _ensemble, pod, timeout=4.0):
         self.requests["cons"] += 1
+        if not self.by_name[pod.name].has_cons:
+            return Rejection(403, "Forbidden", "Add cons to 4lw.commands.whitelist.", self.clock.now())
         connections = []
         for address, count in self.by_name[pod.name].clients.items():
             connections += [ClientConnection(port, f"{address}:{port}") for port in range(4000, 4000 + count)]
@@ -181,6 +184,9 @@ class Servers:
         task = asyncio.ensure_future(awaitable)
         await self.clock.advance_until(task.done, math.inf)
         return task.result()
+
+    async def sleep_until(self, at):
+        await self.run(self.clock.sleep(at - self.clock.now()))
 
     def deliver(self, report):
         self.world.store.apply((PollResult(self.world.key, (report,), self.clock.now()),))

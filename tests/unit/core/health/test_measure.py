@@ -33,6 +33,29 @@ async def test_healthy_ensemble_is_read_only_as_long_as_needed(
     assert servers.health.data.verdict is DataVerdict.AGREES
 
 
+async def test_clients_of_one_member_are_watched_for_a_second():
+    servers = Servers()
+    servers.change_all(clients={})
+    servers.change("zk-2", clients={"10.9.0.1": 1})
+    await servers.measure()
+    assert round(servers.seconds) == 1
+
+
+async def test_request_that_is_outstanding_once_is_worth_a_second_reading():
+    servers = Servers()
+    servers.clock.call_later(0.011, lambda: servers.change("zk-0", outstanding=1))
+    servers.clock.call_later(0.1, lambda: servers.change("zk-0", outstanding=0))
+    assert await servers.measure() == ()
+    assert servers.requests["mntr"] == 3 * 2
+
+
+async def test_server_without_counters_is_asked_for_them_once():
+    servers = Servers(write_rate=10)
+    servers.change_all(has_mntr=False, has_admin_server=False)
+    await servers.measure()
+    assert servers.requests["mntr"] == 3
+
+
 @for_each(
     {
         "slow disk": row(fault={"fsync_time": 105}, codes=["slow-disk"]),

@@ -193,15 +193,18 @@ async def test_writes_do_not_hide_a_proven_difference_until_a_member_is_replaced
         "a sidecar proxy": row(clients={"127.0.0.6": 60}),
         "IPv6 loopback": row(clients={"[0:0:0:0:0:0:0:1]": 60}),
         "no limit": row(clients={"10.9.0.7": 60}, limit=0),
+        "the most connections that are listed": row(clients={"10.9.0.7": 5000}, named="from pod shop/cart-7,"),
         "too many connections to list": row(clients={"10.9.0.7": 5001}),
+        "cons is not enabled": row(clients={"10.9.0.7": 60}, has_cons=False),
     },
+    has_cons=True,
     named="connections:",
     limit=60,
 )
-async def test_refused_client_is_named_only_at_its_limit(clients, limit, named):
+async def test_refused_client_is_named_only_at_its_limit(clients, limit, has_cons, named):
     servers = Servers(write_rate=5)
     servers.connection_limit = limit
-    servers.change("zk-0", refusal_rate=2, clients=clients)
+    servers.change("zk-0", refusal_rate=2, clients=clients, has_cons=has_cons)
     async with open_screen(servers) as screen:
         await screen.wait(25)
     (problem,) = screen.problems

@@ -3,7 +3,7 @@
 from itertools import accumulate
 
 from tests.tables import for_each, row
-from tests.unit.core.load.replies import basic_mntr, feed, looking, make_view, mntr, srvr
+from tests.unit.core.load.replies import basic_mntr, feed, looking, make_view, mntr, srvr, timed_out
 from zktui.core.health.model import SignalLevel
 from zktui.core.health.open_files import assess_open_files
 from zktui.core.health.signals import assess_members
@@ -97,6 +97,18 @@ def test_figure_of_a_time(case, expected):
 )
 def test_stall(outstanding, readings, level):
     assert get_level(assess(readings, outstanding=outstanding).stall) is level
+
+
+def test_silent_leader_stalls_a_member_that_still_serves_reads():
+    history = LoadHistory(make_view(srvr(0)))
+    for at in range(3):
+        history.update(make_view(srvr(at, outstanding=7), timed_out(at)), at)
+    feed(history.list_serving()[0][1], [mntr(0), mntr(2, reads=(900, 900))])
+    assert assess_members(history, 2)["zk-0"].stall.level is HIGH
+
+
+def test_single_server_has_no_peer_that_could_show_a_pause():
+    assert assess([mntr(2)], mode=ServerMode.STANDALONE).pauses is None
 
 
 @for_each(

@@ -36,10 +36,26 @@ def test_slow_disk(stopped, replicas, exposing):
 
 
 def test_cause_of_slow_requests_is_not_repeated():
-    warnings = list_warnings({"zk-0": MemberHealth(latency=HIGH, pauses=HIGH)}, ["zk-1"])
-    assert [(warning.code, warning.remedy.endswith(warning.command)) for warning in warnings] == [
-        ("slow-requests", True)
+    (warning,) = list_warnings({"zk-0": MemberHealth(latency=HIGH, pauses=HIGH)}, ["zk-1"])
+    assert warning.code == "slow-requests"
+    assert warning.command.startswith("zktui check process")
+    assert warning.remedy.endswith(warning.command)
+
+
+def test_slow_disk_that_is_the_cause_is_repeated_for_its_consequence():
+    slow = MemberHealth(fsync_time=HIGH, latency=HIGH, has_slow_writes=True)
+    warnings = list_warnings({"zk-0": slow, "zk-2": slow}, ["zk-1"])
+    assert [(warning.code, "While" in warning.text) for warning in warnings] == [
+        ("slow-requests", False),
+        ("slow-disk", True),
+        ("slow-disk", True),
     ]
+    assert not any(warning.command for warning in warnings)
+
+
+def test_other_problem_does_not_count_as_a_slow_disk():
+    warnings = list_warnings({"zk-0": SLOW_DISK, "zk-2": MemberHealth(open_files=HIGH)}, ["zk-0"])
+    assert ["While" in warning.text for warning in warnings] == [False, False]
 
 
 def test_undecided_signal_is_no_warning():
