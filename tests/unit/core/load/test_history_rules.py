@@ -74,6 +74,7 @@ def test_members_that_are_measured(case, is_serving, is_measured):
     {
         "a leader that answers": row([timed_out(0), srvr(0, mode=LEADER), timed_out(0)]),
         "a standalone server": row([timed_out(0), srvr(0, mode=ServerMode.STANDALONE)]),
+        "two leaders": row([timed_out(0), srvr(0, mode=LEADER), srvr(0, mode=LEADER)]),
         "a leader that does not answer": row([srvr(0), timed_out(0), srvr(0)], is_silent=True),
         "a leader that only a follower reaches": row([srvr(0, leader_synced_at=0), timed_out(0), srvr(0)]),
         "an election": row([looking(0), looking(0), looking(0)]),
@@ -149,6 +150,10 @@ def test_next_sample(case, is_due):
     assert follow(*case).is_sample_due(case[-1][-1].at, interval=5) is is_due
 
 
+def test_one_stalled_member_makes_the_ensemble_stalled():
+    assert follow(stalled(0), stalled(1), stalled(2)).measure(2).is_stalled
+
+
 def test_samples_are_kept_for_exactly_an_hour():
     history = follow(healthy(0), healthy(1), healthy(2))
     history.record_sample(3601)
@@ -164,7 +169,7 @@ def test_member_that_has_left_is_forgotten():
 def test_paths_add_up_reads_but_not_writes():
     history = follow(healthy(2))
     paths = {"/a": 0, "/b": 0}
-    for _, meter in history.list_serving()[:2]:
+    for _, meter in history.list_serving()[1:]:
         later = mntr(2, path_reads={"/a": 4}, path_writes={"/b": 20})
         feed(meter, [mntr(0, path_reads=paths, path_writes=paths), later])
     assert history.list_paths(2) == [("/b", 0, 10), ("/a", 4, 0)]
