@@ -4,6 +4,7 @@ from tests.tables import for_each, row
 from tests.unit.core.builders import make_config, make_members
 from tests.unit.core.diagnosis.faults import make_world
 from zktui.core.diagnosis.facts import Facts
+from zktui.core.diagnosis.problem import Severity
 from zktui.core.diagnosis.rules.clients import find_client_problems, needs_any
 from zktui.core.diagnosis.rules.data import find_data_problems
 from zktui.core.health.model import Health, MemberHealth, Signal, SignalLevel
@@ -34,6 +35,7 @@ def make_facts(members, quorum=None, data=None):
         "one of the two that serve": row([FOLLOWER, LEADER, LOOKING], expected=True),
         "no quorum even with it": row([FOLLOWER, LOOKING, LOOKING], expected=False),
         "a single server": row([STANDALONE], expected=True),
+        "a single server beside a pod that is down": row([STANDALONE, LOOKING], expected=True),
         "another single server": row([LOOKING, STANDALONE], expected=False),
         "members whose voter list is unknown": row([FOLLOWER, LEADER], expected=False),
     }
@@ -101,7 +103,9 @@ def test_only_a_proven_difference_is_stated_as_a_fact(case, is_certain):
     counts = {"zk-0": 5, "zk-1": 31}
     data = DataComparison(servers=frozenset(), reference="zk-1", started_at=0, counts=counts, streaks={"zk-0": case})
     (problem,) = find_data_problems(make_facts({}, data=data))
-    assert (problem.code == "data-differs", "may" not in problem.summary) == (is_certain, is_certain)
+    assert (problem.code == "data-differs") is is_certain
+    assert (problem.severity is Severity.CRITICAL) is is_certain
+    assert ("may" not in problem.summary) is is_certain
 
 
 def test_digest_mismatches_need_a_leader_to_compare_with():

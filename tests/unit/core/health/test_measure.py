@@ -1,5 +1,7 @@
 """What one measurement finds for `check`, `incident` and a review, and how long it takes."""
 
+import pytest
+
 from tests.tables import for_each, row
 from tests.unit.core.health.servers import Servers
 from zktui.core.diagnosis.problem import drop_repetitions
@@ -80,12 +82,13 @@ async def test_busy_ensemble_is_judged_within_five_seconds(fault, codes):
     assert servers.seconds <= 5
 
 
-async def test_refused_client_is_named():
+@pytest.mark.parametrize("has_cons", [True, False])
+async def test_refused_client_is_named_if_the_member_lists_its_clients(has_cons):
     servers = Servers()
-    servers.change("zk-2", refusal_rate=1, clients={"10.9.0.7": 60})
+    servers.change("zk-2", refusal_rate=1, clients={"10.9.0.7": 60}, has_cons=has_cons)
     servers.by_name["zk-2"].totals.update(refused=9)
     (problem,) = await servers.measure()
-    assert (problem.subject, "shop/cart-7" in problem.message, servers.requests["cons"]) == ("zk-2", True, 1)
+    assert (problem.subject, "shop/cart-7" in problem.message, servers.requests["cons"]) == ("zk-2", has_cons, 1)
 
 
 async def test_frozen_member_delays_the_measurement_only_to_its_limit():

@@ -50,7 +50,7 @@ def test_slow_disk_that_is_the_cause_is_repeated_for_its_consequence():
         ("slow-disk", True),
         ("slow-disk", True),
     ]
-    assert not any(warning.command for warning in warnings)
+    assert {warning.command for warning in warnings} == {""}
 
 
 def test_other_problem_does_not_count_as_a_slow_disk():
