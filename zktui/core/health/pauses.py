@@ -31,15 +31,16 @@ def assess_pauses(member: RecentPolls, others: Sequence[RecentPolls], now: float
     """Return the member's signal, or None if it or its peers have been polled too rarely."""
     polls = _list_current(member, now)
     group = [other for other in (member, *others) if other.route == member.route and other.polls]
-    if len(polls) < MIN_POLLS or len(group) < 2:
+    if len(group) < 2:
         return None
 
     delays = _list_delays(member, group, now)
+    has_enough_polls = len(polls) >= MIN_POLLS
     if not delays:
-        return Signal(SignalLevel.NORMAL, f"none of {len(polls)} polls was late")
+        return Signal(SignalLevel.NORMAL, f"none of {len(polls)} polls was late") if has_enough_polls else None
 
     observed = polls[-1].end - polls[0].at
-    is_long = len(delays) >= LONG_REPEATS and sum(delays) >= LONG_SHARE * observed
+    is_long = has_enough_polls and len(delays) >= LONG_REPEATS and sum(delays) >= LONG_SHARE * observed
     fewest = min(len(_list_delays(other, group, now)) for other in group)
     is_high = (is_long or len(delays) >= REPEATS) and len(delays) >= PEER_REPEATS_FACTOR * fewest
     figure = f"{len(delays)} of {len(polls)} polls were late, and took up to {max(delays):.1f}s"

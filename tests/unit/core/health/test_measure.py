@@ -1,5 +1,7 @@
 """What one measurement finds for `check`, `incident` and a review, and how long it takes."""
 
+import random
+
 import pytest
 
 from tests.tables import for_each, row
@@ -14,7 +16,7 @@ from zktui.core.zookeeper.types import ServerMode
     {
         "no clients": row(clients={}, seconds=0, readings=1),
         "idle clients": row(seconds=1, readings=1),
-        "a write each second": row(write_rate=1.5, seconds=2, readings=2),
+        "a few writes each second": row(write_rate=5, seconds=2, readings=2),
         "reads": row(read_rate=500, seconds=2, readings=2),
         "a refusal long ago": row(clients={}, refused=1, seconds=2, readings=2),
     },
@@ -89,6 +91,15 @@ async def test_refused_client_is_named_if_the_member_lists_its_clients(has_cons)
     servers.by_name["zk-2"].totals.update(refused=9)
     (problem,) = await servers.measure()
     assert (problem.subject, "shop/cart-7" in problem.message, servers.requests["cons"]) == ("zk-2", has_cons, 1)
+
+
+@pytest.mark.parametrize("seed", range(10))
+async def test_pause_that_leaves_time_for_only_two_polls_prolongs_the_measurement(seed):
+    random.seed(seed)
+    servers = Servers(write_rate=10)
+    servers.change("zk-0", pause=1.2)
+    await servers.sleep_until(1.8)
+    assert [problem.code for problem in await servers.measure()] == ["member-pauses"]
 
 
 async def test_frozen_member_delays_the_measurement_only_to_its_limit():

@@ -83,6 +83,7 @@ def make_polls(durations=None, *, usual=0.01, seconds=30, offset=0.0, transfers=
         "only this member is polled by exec": row(own={"durations": FIVE_LATE, "note": "bound to the pod's address"}),
         "the peers were never polled": row(peers=[{"seconds": 0}] * 2),
         "two polls": row(own={"seconds": 2}, now=2),
+        "two polls, both late": row(own={"usual": 0.6, "seconds": 2}, now=2, level=UNDECIDED),
         "three polls": row(own={"seconds": 3}, now=3, level=NORMAL),
     },
     own={"durations": FIVE_LATE},
