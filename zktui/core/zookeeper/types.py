@@ -127,8 +127,8 @@ class MemberReport(Struct, frozen=True):
     has_ambiguous_connections: bool = False
     """Whether `connections` is None only because zktui opened or closed another connection during the poll."""
     requests: RequestCount | None = None
-    admin_wait: float = 0.0
-    """The seconds for which the poll waited in vain for the AdminServer, before it sent this request."""
+    earlier_wait: float = 0.0
+    """The seconds for which the poll waited in vain before this request: for the AdminServer, or in a shared tunnel."""
     previous_poll: PollTime | None = None
     """The poll before this one. The next poll follows a late reply at once, so no view may have shown that reply."""
 
@@ -147,7 +147,7 @@ class MemberReport(Struct, frozen=True):
         """How long the server took, if it was serving or may have been."""
         if not self.has_serving_role and not self.has_timed_out:
             return None
-        return PollTime(self.at - self.admin_wait, self.duration + self.admin_wait, self.has_timed_out)
+        return PollTime(self.at - self.earlier_wait, self.duration + self.earlier_wait, self.has_timed_out)
 
     def age(self, now: float) -> float:
         return max(0.0, now - self.at)

@@ -6,7 +6,6 @@ import contextlib
 import errno
 import socket
 import threading
-from functools import partial
 from typing import NamedTuple
 
 from zktui.clients.zookeeper.admin import adminserver, four_letter_tls
@@ -118,7 +117,7 @@ class MemberPoller:
             return self._poll_tls_only(endpoint, pod, reply_timeout)
 
         try:
-            text, sent_at = self._query_srvr(port, pod, reply_timeout, wait_for_dial=timeout is None)
+            text, sent_at, earlier_wait = self._query_srvr(port, pod, reply_timeout, wait_for_dial=timeout is None)
         except DialError as error:
             return self._build_dial_failure(port, pod, started_at, error)
         except (NoReplyError, OSError) as error:
@@ -142,15 +141,27 @@ class MemberPoller:
             endpoint.record_serving()
         leader_report = self._check_leader(endpoint, pod, reply_timeout) if is_looking else None
         endpoint.non_serving_leader = leader_report is not None
-        return PollOutcome(leader_report or report, reached=True)
+        return PollOutcome(leader_report or replace(report, earlier_wait=earlier_wait), reached=True)
 
-    def _query_srvr(self, port: int, pod: PodKey, timeout: float, *, wait_for_dial: bool) -> tuple[str, float]:
+    def _query_srvr(self, port: int, pod: PodKey, timeout: float, *, wait_for_dial: bool) -> _SrvrReply:
         """Send `srvr` as `_send_srvr` does, and once more if a pre-dialed connection had lost its server."""
-        send = partial(self._send_srvr, port, pod, wait_for_dial=wait_for_dial)
+        earlier_wait = 0.0
+
+        def send(stream: socket.socket | None, time_left: float) -> tuple[str, float]:
+            nonlocal earlier_wait
+            started_at = self._clock.now()
+            try:
+                return self._send_srvr(port, pod, stream, time_left, wait_for_dial=wait_for_dial)
+            except (NoReplyError, OSError):
+                if stream is not None:
+                    earlier_wait = self._clock.now() - started_at
+                raise
+
         try:
-            return self._pool.query(pod, port, timeout, send)
+            text, sent_at = self._pool.query(pod, port, timeout, send)
         except _StaleConnectionError:
-            return self._send_srvr(port, pod, stream=None, timeout=timeout, fresh=True)
+            text, sent_at = self._send_srvr(port, pod, stream=None, timeout=timeout, fresh=True)
+        return _SrvrReply(text, sent_at, earlier_wait)
 
     def _build_dial_failure(self, port: int, pod: PodKey, started_at: float, error: DialError) -> PollOutcome:
         outcome = self._build_failure(pod, started_at, error)
@@ -376,6 +387,13 @@ class MemberPoller:
         with self._lock:
             self._mntr_disabled_until = {u: until for u, until in self._mntr_disabled_until.items() if until > now}
             self._mntr_disabled_until[uid] = now + _MNTR_RETRY_INTERVAL
+
+
+class _SrvrReply(NamedTuple):
+    text: str
+    sent_at: float
+    earlier_wait: float
+    """The seconds that an attempt in a shared tunnel took to fail. A server that pauses looks like a stalled tunnel."""
 
 
 class _StaleConnectionError(Exception):

@@ -256,7 +256,8 @@ class PodMemberClient:
 
         outcome = await self._poll_with_retries(ensemble, pod, timeout, detail=detail)
         self._role_poller.record_report(pod.key, outcome.report, self._endpoints.get(ensemble, pod))
-        return outcome._replace(report=replace(outcome.report, admin_wait=admin_wait))
+        earlier_wait = admin_wait + outcome.report.earlier_wait
+        return outcome._replace(report=replace(outcome.report, earlier_wait=earlier_wait))
 
     def _track(self, ensemble: Ensemble, pod: Pod) -> Endpoint:
         """Register the pod's limit and ports with the limiter, and return its endpoint."""

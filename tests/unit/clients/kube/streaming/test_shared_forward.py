@@ -167,6 +167,14 @@ async def test_fault_retires_the_tunnel_and_says_nothing_about_the_member(runtim
     assert runtime.tunnels == 2
 
 
+async def test_wait_in_a_tunnel_that_is_given_up_counts_towards_the_poll(runtime, members, monkeypatch) -> None:
+    await poll_until(members, lambda: runtime.shared_queries)
+    monkeypatch.setattr(shared_forward, "PATIENCE", 0.05)
+    runtime.fault = "stall"
+    report = await poll(members, 10 * DEADLINE)
+    assert report.poll_time.duration >= report.duration + 0.05
+
+
 async def test_congested_link_is_not_taken_for_a_stall(runtime, members, monkeypatch) -> None:
     await poll_until(members, lambda: runtime.shared_queries)
     monkeypatch.setattr(shared_forward, "PATIENCE", 0.05)
