@@ -8,15 +8,19 @@ from typing import Any
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.waits import index_members, kubectl, wait_for_healthy
 from tests.scenarios.znode_client import ZnodeTestClient
+from zktui.operations.checks.rules.health import SIGNAL_CHECKS
 
-SANITY_CODES = ("sanity.sync", "sanity.write", "sanity.read", "sanity.cleared")
+SANITY_CODES = ("sanity.sync", "sanity.write", "sanity.read", "sanity.cleared", "sanity.data")
+SIGNAL_CODES = {check.code for check in SIGNAL_CHECKS}
 
 
 def run_checks(cluster: ScenarioCluster, *arguments: str, code: int = 0) -> tuple[dict[str, Any], list[Any]]:
+    """Return the checks by code, and the skipped ones. Leave out the signals, which an idle ensemble may skip."""
     result = cluster.zktui("check", *arguments, "-o", "json")
     assert result.code == code, result
     (ensemble,) = result.json()["ensembles"]
-    return {check["code"]: check for check in ensemble["checks"]}, ensemble["skipped"]
+    checks = {check["code"]: check for check in ensemble["checks"] if check["code"] not in SIGNAL_CODES}
+    return checks, [check for check in ensemble["skipped"] if check["code"] not in SIGNAL_CODES]
 
 
 def test_sanity_check_writes_and_reads_through_every_member(cluster: ScenarioCluster, znodes: ZnodeTestClient) -> None:
