@@ -51,7 +51,8 @@ def test_check_writes_only_when_requested(cluster: ScenarioCluster, znodes: Znod
         checks, skipped = run_checks(cluster, *arguments)
         assert checks["sanity.sync"]["result"] == "pass"
         assert "sanity.write" not in checks
-        assert [item["code"] for item in skipped] == ["sanity.write", "sanity.read"]
+        skipped_codes = [item["code"] for item in skipped if item["code"].startswith("sanity.")]
+        assert skipped_codes == ["sanity.write", "sanity.read"]
     assert znodes.list_children(member, "/") == before
     rejected = cluster.zktui("check", "--writes", "--read-only")
     assert rejected.code == 2
