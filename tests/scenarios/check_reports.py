@@ -5,6 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 from tests.scenarios.cluster import ScenarioCluster
+from zktui.operations.checks.rules.health import SIGNAL_CHECKS
+
+SIGNAL_CODES = {check.code for check in SIGNAL_CHECKS}
+"""The checks of signals, which an idle ensemble may skip."""
 
 
 def run_chapter(cluster: ScenarioCluster, chapter: str, code: int = 0) -> dict[str, Any]:

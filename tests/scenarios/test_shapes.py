@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.scenarios.check_reports import SIGNAL_CODES
 from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.extra_ensembles import (
     EXIT_NO_GO,
@@ -88,7 +89,9 @@ def test_checks_pass_on_deployments_and_offer_valid_patches(empty_cluster: Scena
         (ensemble,) = result.json()["ensembles"]
         failed = {check["code"] for check in ensemble["checks"] if check["result"] in ("fail", "unknown")}
         assert failed <= {"process.user"}, "only the image's default user may fail a check"
-        assert {check["code"] for check in ensemble["skipped"]} == {"deploy.management", "identity.hostname"}
+        skipped = {check["code"] for check in ensemble["skipped"]} - SIGNAL_CODES
+        skipped.discard("process.usage")  # The demo's containers have no cgroups.
+        assert skipped == {"deploy.management", "identity.hostname"}
         commands = [shlex.split(line) for check in ensemble["checks"] for line in check["patch"]]
         assert {tuple(args[3:6]) for args in commands} >= {("patch", "deployment", f"zoo{n}") for n in (1, 2, 3)}
         for args in commands:

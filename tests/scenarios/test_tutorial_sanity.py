@@ -5,13 +5,12 @@ from __future__ import annotations
 import re
 from typing import Any
 
+from tests.scenarios.check_reports import SIGNAL_CODES
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.waits import index_members, kubectl, wait_for_healthy
 from tests.scenarios.znode_client import ZnodeTestClient
-from zktui.operations.checks.rules.health import SIGNAL_CHECKS
 
 SANITY_CODES = ("sanity.sync", "sanity.write", "sanity.read", "sanity.cleared", "sanity.data")
-SIGNAL_CODES = {check.code for check in SIGNAL_CHECKS}
 
 
 def run_checks(cluster: ScenarioCluster, *arguments: str, code: int = 0) -> tuple[dict[str, Any], list[Any]]:
