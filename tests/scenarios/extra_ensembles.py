@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -127,14 +127,14 @@ def run_maintenance(
     return result, monitoring.stats
 
 
-def assert_no_restart_finding(plan: CommandResult) -> None:
-    """Assert that everything a restart needs was checked, and that nothing is missing."""
+def assert_no_restart_finding(plan: CommandResult, besides: Collection[str] = ()) -> None:
+    """Assert that everything a restart needs was checked, and that the only findings about it are `besides`."""
     untestable = (
         "Not checked for grown/zookeeper: "
         "admission of replacement pods (a partition holds the member at an older template)"
     )
     findings = [finding for finding in plan.json()["findings"] if finding["message"] != untestable]
-    assert not {finding["code"] for finding in findings} & RESTART_FINDINGS, plan
+    assert {finding["code"] for finding in findings} & RESTART_FINDINGS == set(besides), plan
 
 
 def list_evicted_pods(result: CommandResult) -> list[str]:

@@ -173,6 +173,7 @@ def test_deploy_accepts_original_tutorial_manifest(cluster: ScenarioCluster, api
         "process-failure.tree": "warn",
         "process-failure.linger": "warn",
     }
-    assert_no_restart_finding(cluster.zktui("maintain", *NODES, "-n", namespace, "--plan", "-o", "json"))
+    plan = cluster.zktui("maintain", *NODES, "-n", namespace, "--plan", "-o", "json")
+    assert_no_restart_finding(plan, besides={"liveness-loses-reply"})  # The tutorial's probe pipes echo to nc.
     pod_metadata = [item["metadata"] for item in api.get(f"/api/v1/namespaces/{namespace}/pods")["items"]]
     assert [m["name"] for m in sorted(pod_metadata, key=lambda m: m["creationTimestamp"])] == ["zk-0", "zk-1", "zk-2"]
