@@ -110,6 +110,7 @@ class Session:
             logs=self.logs,
             objects=self.objects,
             members=self.members,
+            pods=self.cluster,
             clock=self.clock,
             state_dir=self.settings.state_dir,
             server=self.context.server,

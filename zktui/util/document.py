@@ -79,6 +79,8 @@ class TableColumn(Struct, frozen=True):
     align_right: bool = False
     drop_priority: int = 0
     """On a narrow screen, the highest number is dropped first. A column with 0 is never dropped."""
+    keeps_end: bool = False
+    """Whether the cells differ at their ends. They are cut only after other columns are dropped, and in the middle."""
 
 
 class Table(Struct, frozen=True):

@@ -20,7 +20,7 @@ from zktui.core.logs.parser import parse_log_line
 from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.logs.incident.collect import IncidentEvidence, collect_evidence
-from zktui.logs.incident.model import IncidentEvent
+from zktui.logs.incident.model import REPEATED_KIND, IncidentEvent
 from zktui.logs.incident.summary import build_summary_document
 from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
 from zktui.monitoring.current_problems import measure_problems
@@ -119,7 +119,8 @@ def _format_incident(
         mark = "!" if event.severe else " "
         member = sanitize(event.member).ljust(member_width)
         rows.append(f"{format_time(event.timestamp)} {mark} {member}  {sanitize(event.text)}{repeats}")
-        rows += _format_log_lines(event, request.lines, stamp_formatter)
+        if event.kind != REPEATED_KIND:  # Its text is the log line.
+            rows += _format_log_lines(event, request.lines, stamp_formatter)
     return "\n".join(rows)
 
 

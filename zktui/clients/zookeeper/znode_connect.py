@@ -257,7 +257,7 @@ def _list_clients(dialer: Dialer, routes: Sequence[_Route]) -> dict[str, str]:
             text = send_word(dialer, route.pod, route.port, "cons", CONNECT_TIMEOUT)
         except (NoReplyError, OSError):
             continue
-        addresses |= {hex(client.session): client.address for client in parse_cons(text) or ()}
+        addresses |= {hex(client.session): client.address for client in parse_cons(text) or () if client.session}
     return addresses
 
 

@@ -36,5 +36,5 @@ async def find_clients_at_limit(
 
     counts = Counter(get_ip(connection.address) for connection in reply.value)
     addresses = sorted(ip for ip, count in counts.items() if count >= limit and not is_loopback(ip))[:MAX_NAMED]
-    names = await asyncio.gather(*map(pods.look_up, addresses))
-    return tuple(ClientAtLimit(f"pod {name}" if name else ip, limit) for ip, name in zip(addresses, names, strict=True))
+    hosts = await asyncio.gather(*map(pods.look_up, addresses))
+    return tuple(ClientAtLimit(host.label if host else ip, limit) for ip, host in zip(addresses, hosts, strict=True))

@@ -138,7 +138,7 @@ class MemberClient(Protocol):
     async def read_connections(
         self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0
     ) -> Reply[tuple[ClientConnection, ...]]:
-        """List the member's connections that have a session. It fails as `read_counters` does."""
+        """List the member's connections. Only the AdminServer lists the TLS port's. Fails as `read_counters` does."""
         ...
 
     async def read_connection_limit(self, ensemble: Ensemble, pod: Pod, timeout: float = 2.0) -> int | None:

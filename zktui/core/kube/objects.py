@@ -183,6 +183,7 @@ class PodSpec(Struct, frozen=True):
     """Whether the scheduler may delete pods of a lower priority to make room for it (preemptionPolicy)."""
     config_map_volumes: tuple[tuple[str, str], ...] = ()
     """The (volume name, ConfigMap name) pairs, without projected volumes."""
+    host_network: bool = False
 
     def get_mounts(self, container: str) -> tuple[tuple[str, str], ...]:
         """Return the mounts of the named container, or those of all containers if its own are unknown."""

@@ -1,10 +1,10 @@
-"""Finds the pod from which a client connects."""
+"""Finds the pod or the node from which a client connects."""
 
 from __future__ import annotations
 
 import ipaddress
 import time
-from typing import NamedTuple, Protocol
+from typing import Literal, NamedTuple, Protocol
 
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
@@ -23,13 +23,27 @@ class PodLocator(Protocol):
     async def list_pods_by_ip(self, address: str) -> Reply[tuple[Pod, ...]]: ...
 
 
+class ClientHost(NamedTuple):
+    """The pod that has an address, or the node whose address its hostNetwork pods share."""
+
+    kind: Literal["pod", "node"]
+    name: str
+    """A pod's `NAMESPACE/NAME`, or a node's name."""
+    since: float | None = None
+    """When the pod was created. Another pod may have had the address before."""
+
+    @property
+    def label(self) -> str:
+        return f"{self.kind} {self.name}"
+
+
 class _Lookup(NamedTuple):
     at: float
-    name: str
+    host: ClientHost | None
 
 
 class ClientPods:
-    """Maps a client's `IP` or `IP:PORT` to its pod's `NAMESPACE/NAME`, or to "". A lookup scans all pods."""
+    """Maps a client's `IP` or `IP:PORT` to its pod or node. A lookup scans all pods."""
 
     def __init__(self, cluster: PodLocator) -> None:
         self._cluster = cluster
@@ -37,32 +51,38 @@ class ClientPods:
         self.is_forbidden = False
         """Whether the last lookup lacked the permission to list the pods of all namespaces."""
 
-    def get_name(self, address: str) -> str:
+    def get_host(self, address: str) -> ClientHost | None:
         """Return the result of an earlier lookup."""
         lookup = self._lookups.get(get_ip(address))
-        return lookup.name if lookup is not None else ""
+        return lookup.host if lookup is not None else None
 
     def is_due(self, address: str) -> bool:
         lookup = self._lookups.get(get_ip(address))
         return lookup is None or time.monotonic() - lookup.at > CACHE_TTL
 
-    async def look_up(self, address: str) -> str:
+    async def look_up(self, address: str) -> ClientHost | None:
         ip = get_ip(address)
         if address and self.is_due(address):
-            name = await self._read_name(ip)
+            host = await self._read_host(ip)
             now = time.monotonic()
             self._lookups = {other: old for other, old in self._lookups.items() if now - old.at < 2 * CACHE_TTL}
-            self._lookups[ip] = _Lookup(now, name)
-        return self.get_name(address)
+            self._lookups[ip] = _Lookup(now, host)
+        return self.get_host(address)
 
-    async def _read_name(self, ip: str) -> str:
+    async def _read_host(self, ip: str) -> ClientHost | None:
         reply = await self._cluster.list_pods_by_ip(ip)
         self.is_forbidden = isinstance(reply, Rejection) and reply.is_forbidden
         if not isinstance(reply, Success):
-            return ""
-        # A finished pod still shows its old address. Host-network pods share one, so several matches are ambiguous.
-        pods = [pod for pod in reply.value if not pod.is_finished]
-        return f"{pods[0].namespace}/{pods[0].name}" if len(pods) == 1 else ""
+            return None
+        # A finished pod still shows its old address.
+        hosts = {_get_host(pod) for pod in reply.value if not pod.is_finished}
+        return hosts.pop() if len(hosts) == 1 else None
+
+
+def _get_host(pod: Pod) -> ClientHost:
+    if pod.spec.host_network:  # The node's own processes, and traffic that it translates, have this address too.
+        return ClientHost("node", pod.node)
+    return ClientHost("pod", f"{pod.namespace}/{pod.name}", pod.created_at)
 
 
 def get_ip(address: str) -> str:

@@ -45,6 +45,7 @@ class _Poll(NamedTuple):
     mode: ServerMode
     zxid: Zxid
     outstanding: int
+    znodes: int | None
     received: int
     own_requests: int | None
     own_sessions: int
@@ -113,6 +114,7 @@ class MemberMeter:
             mode=report.mode,
             zxid=report.zxid,
             outstanding=report.outstanding or 0,
+            znodes=report.znodes,
             received=count.received,
             own_requests=count.own,
             own_sessions=count.own_sessions,
@@ -229,10 +231,13 @@ class MemberMeter:
             return MemberLoad(missing_source=self.missing_source)
         interval = self.get_interval(now)
         work = interval.work if interval is not None else WorkCounters()
+        reading = self.recent.get_latest(now)
         return MemberLoad(
             request_rate=self._measure_request_rate(),
             outstanding=self._polls[-1].outstanding,
             connections=self.connections,
+            znodes=self._polls[-1].znodes,
+            watches=reading.metrics.watches if reading is not None else None,
             writes=work.writes,
             reads=work.reads,
             fsyncs=work.fsyncs,

@@ -18,6 +18,8 @@ class MemberLoad(Struct, frozen=True, kw_only=True):
     request_rate: float | None = None
     outstanding: int | None = None
     connections: int | None = None
+    znodes: int | None = None
+    watches: int | None = None
     writes: Timing = Timing()
     reads: Timing = Timing()
     fsyncs: Timing = Timing()
@@ -62,10 +64,21 @@ class PathLoad(NamedTuple):
 
 
 class ClientLoad(NamedTuple):
-    session: int
-    address: str
-    member: str
+    """All connections from one address."""
+
+    ip: str
     request_rate: float
+    connections: int
+    members: frozenset[str]
+    busiest_session: int | None
+
+
+class UnlistedLoad(NamedTuple):
+    """The requests on connections that are too short to be listed, or on a port that `cons` does not list."""
+
+    request_rate: float
+    members: frozenset[str]
+    may_use_tls: bool
 
 
 def _get_higher_mean(writes: Timing, reads: Timing) -> float | None:

@@ -23,12 +23,14 @@ _RECOVERY_PATTERN = re.compile(
     r"Starting quorum peer|Reading configuration from|state changed: \w+ - broadcast|Established session 0x"
 )
 """Errors before a match belong to an earlier start, or did not stop the server."""
-_SIDE_EFFECT_PATTERN = re.compile(
-    r"ZooKeeperServer not running|[Cc]lose of session 0x|Unable to read additional data from client"
-    r"|Interrupted while waiting for message|Interrupting SendWorker|Send worker leaving|Connection broken for id"
-    r"|PeerState set to|Restarting Leader Election|GOODBYE|CancelledKeyException|IOException: ZK down"
+OUTAGE_MESSAGES = (
+    r"ZooKeeperServer not running|IOException: ZK down",
+    r"Unable to read additional data from client|CancelledKeyException",
+    r"Interrupted while waiting for message|Interrupting SendWorker|Send worker leaving|Connection broken for id",
+    r"PeerState set to|Restarting Leader Election|GOODBYE",
 )
-"""Matches the warnings that any election or outage causes, whatever its reason."""
+"""The warnings that any election or outage causes, whatever its reason."""
+_SIDE_EFFECT_PATTERN = re.compile("|".join((*OUTAGE_MESSAGES, r"[Cc]lose of session 0x")))
 
 
 def is_recovery(excerpt: Excerpt) -> bool:
@@ -106,10 +108,11 @@ def _drop_repeats(texts: Sequence[str]) -> list[str]:
 
 
 def _build_quote(kind: QuoteKind, texts: Sequence[str], source: Excerpt) -> LogQuote:
-    lines = tuple(map(_make_safe, _drop_repeats(texts)[:MAX_LINES]))
+    lines = tuple(map(make_quotable, _drop_repeats(texts)[:MAX_LINES]))
     return LogQuote(kind, lines, timestamp=source.timestamp, advice=find_advice("\n".join(lines)))
 
 
-def _make_safe(text: str) -> str:
+def make_quotable(text: str) -> str:
+    """Return the text as one short and printable line without secrets."""
     line = sanitize(redact_log_line(" ".join(text.split())))
     return line if len(line) <= MAX_LINE_CHARS else f"{line[: MAX_LINE_CHARS - 1]}…"

@@ -82,9 +82,10 @@ class ServerMetrics(Struct, frozen=True, kw_only=True):
 
 
 class ClientConnection(Struct, frozen=True):
-    """A session's connection to one member."""
+    """A connection to one member's client port."""
 
-    session: int
+    session: int | None
+    """None for a four-letter word, and for a client that has not got a session yet."""
     address: str
     """The client's IP address and port."""
     received: int = 0

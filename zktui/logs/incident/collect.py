@@ -11,18 +11,25 @@ from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.api_resources import EVENTS
 from zktui.core.kube.events import NODE_EVENTS_NAMESPACE
 from zktui.core.kube.unstructured import Unstructured
+from zktui.logs.incident.client_addresses import name_clients
+from zktui.logs.incident.expected import mark_expected
 from zktui.logs.incident.from_events import convert_kube_events
 from zktui.logs.incident.from_members import MemberFindings, examine_member
 from zktui.logs.incident.log_scan import LogScan
 from zktui.logs.incident.model import EXIT_KIND, IncidentEvent, IncidentSources
+from zktui.logs.incident.repeated_messages import hide_znode_data, list_repeated
 from zktui.logs.incident.timeline import build_timeline, convert_run_steps
 from zktui.maintenance.report.archive import list_runs
-from zktui.maintenance.report.log_markers import load_markers
+from zktui.maintenance.report.log_markers import drop_other_pods, load_markers
 from zktui.maintenance.state.journal_metadata import parse_context
+from zktui.util.redact import redact_log_line
+from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 
 MAX_RUNS = 50
 """The number of past maintenance runs that are searched."""
+MAX_REPEATED = 50
+"""The number of repeated messages that are listed."""
 
 
 @dataclass(slots=True)
@@ -38,19 +45,25 @@ class IncidentEvidence:
     members: Sequence[MemberFindings] = ()
     quiet_members: Sequence[str] = ()
     """The running members whose server has logged nothing at the level INFO."""
+    unlisted_messages: int = 0
+    """How many repeated messages were left out, as the least frequent."""
 
     @property
     def notes(self) -> list[str]:
-        """Sentences on what the sources cannot show, although they were read in full."""
-        if not self.quiet_members:
-            return []
+        """Sentences on what the timeline cannot show, although its sources were read in full."""
+        notes = [self._describe_quiet_logs()] if self.quiet_members else []
+        if self.unlisted_messages:
+            notes.append(f"Only the {MAX_REPEATED} most frequent of the repeated messages are listed.")
+        return notes
+
+    def _describe_quiet_logs(self) -> str:
         note = (
             f"{summarize_names(self.quiet_members, 3)} logged no INFO lines. At the log level WARN or ERROR, a log "
             "shows no elections or expired sessions. At ERROR, it also hides a lost leader and a slow disk."
         )
         if all(member.elected_at is None for member in self.members):
-            return [f"{note} No server reported when the last election was."]
-        return [note]
+            return f"{note} No server reported when the last election was."
+        return note
 
 
 async def collect_evidence(
@@ -61,11 +74,12 @@ async def collect_evidence(
     await asyncio.gather(
         _read_logs(sources, view, since, evidence),
         _read_events(sources, view, since=since, until=until, evidence=evidence),
-        _read_runs(sources, since, evidence),
+        _read_runs(sources, view, since, evidence),
         _examine_members(sources, view, since, evidence),
     )
     _add_unlogged_election(evidence)
-    evidence.timeline = build_timeline(event for event in evidence.events if event.until >= since)
+    timeline = build_timeline(event for event in evidence.events if event.until >= since)
+    evidence.timeline = mark_expected(timeline, view)
     return evidence
 
 
@@ -108,8 +122,13 @@ async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float,
     scans = [LogScan(sources.logs, pod, view.ensemble.get_log_container(pod)) for pod in pods]
     await asyncio.gather(*(scan.run(since) for scan in scans))
 
+    repeated = list_repeated(scan.scanner.count_other_messages() for scan in scans)
+    evidence.unlisted_messages = len(repeated[MAX_REPEATED:])
+    events = [*(event for scan in scans for event in scan.list_events()), *repeated[:MAX_REPEATED]]
+    named_events = await name_clients([_redact_lines(event) for event in events], sources.pods)
+    evidence.events += named_events  # Other readers add to the list during the lookups.
+
     for scan in scans:
-        evidence.events += scan.scanner.list_events()
         evidence.missing += scan.missing
         evidence.denied = evidence.denied or scan.denied
     evidence.quiet_members = [scan.pod.name for scan in scans if scan.is_quiet]
@@ -129,6 +148,11 @@ async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float,
             evidence.events.append(event)
 
 
+def _redact_lines(event: IncidentEvent) -> IncidentEvent:
+    lines = (replace(line, text=redact_log_line(hide_znode_data(line.text))) for line in event.lines)
+    return replace(event, lines=tuple(lines))
+
+
 async def _read_events(
     sources: IncidentSources, view: EnsembleView, since: float, until: float, evidence: IncidentEvidence
 ) -> None:
@@ -144,16 +168,19 @@ async def _read_events(
         evidence.missing.append(f"Kubernetes Events in {namespace}: {reason}")
         evidence.denied = evidence.denied or (isinstance(reply, Rejection) and reply.is_forbidden)
 
-    pods = {member.pod.name for member in view.members}
-    nodes = {member.pod.node for member in view.members}
-    evidence.events += convert_kube_events(documents, pods, nodes=nodes, since=since, until=until)
+    pods = [member.pod for member in view.members]
+    names = {pod.name for pod in pods}
+    nodes = {pod.node for pod in pods}
+    evidence.events += convert_kube_events(documents, names, nodes=nodes, since=since, until=until, current_pods=pods)
 
 
-async def _read_runs(sources: IncidentSources, since: float, evidence: IncidentEvidence) -> None:
+async def _read_runs(sources: IncidentSources, view: EnsembleView, since: float, evidence: IncidentEvidence) -> None:
+    members = {member.pod.name for member in view.members}
     for run in await asyncio.to_thread(list_runs, sources.state_dir, MAX_RUNS):
         if run.report is None or run.report.ended_at < since:
             continue
         context = parse_context(run.report.plan)
         if context is None or context.server == sources.server:
             steps = await asyncio.to_thread(load_markers, run.paths)
+            steps = drop_other_pods(steps, view.ensemble.namespace, members)
             evidence.events += convert_run_steps(run.id, run.report.user.partition(" ")[0], steps)

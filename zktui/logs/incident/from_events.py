@@ -6,14 +6,24 @@ import re
 from collections.abc import Collection, Iterable
 
 from zktui.core.kube.events import ObservedEvent, decode_event
+from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured
 from zktui.logs.incident.model import IncidentEvent
+from zktui.logs.incident.pod_lifecycle import PodLifecycle
 from zktui.util.text import format_age
 
 _ROUTINE_REASONS = frozenset(
-    {"Pulling", "Pulled", "Created", "SuccessfulCreate", "SuccessfulAttachVolume", "RegisteredNode"}
+    {
+        "Pulling",
+        "Pulled",
+        "Created",
+        "SuccessfulCreate",
+        "SuccessfulAttachVolume",
+        "RegisteredNode",
+        "InvalidDiskCapacity",
+    }
 )
-"""The Event reasons that are irrelevant to an incident."""
+"""The Event reasons that are irrelevant to an incident. Most kubelets report the last one at their start."""
 _REASON_DESCRIPTIONS = {
     "FailedScheduling": "Cannot be scheduled",
     "Evicted": "Evicted by the kubelet",
@@ -28,21 +38,23 @@ _SCHEDULED_PATTERN = re.compile(r"Successfully assigned \S+ to (\S+)")
 
 
 def convert_kube_events(
-    documents: Iterable[Unstructured], pods: Collection[str], nodes: Collection[str], since: float, until: float
+    documents: Iterable[Unstructured],
+    pods: Collection[str],
+    nodes: Collection[str],
+    since: float,
+    until: float,
+    current_pods: Iterable[Pod] = (),
 ) -> list[IncidentEvent]:
     """Return the incident events for the named pods and nodes that were reported between `since` and `until`."""
     names_by_kind = {"Pod": pods, "Node": nodes}
-    converted: list[IncidentEvent] = []
-    for event in map(decode_event, documents):
-        if event.object_name not in names_by_kind.get(event.object_kind, ()):
-            continue
-        incident_event = _convert_event(event, since, until)
-        if incident_event is not None:
-            converted.append(incident_event)
-    return converted
+    decoded = map(decode_event, documents)
+    events = [event for event in decoded if event.object_name in names_by_kind.get(event.object_kind, ())]
+    lifecycle = PodLifecycle(events, current_pods)
+    converted = (_convert_event(event, since, until, lifecycle) for event in events)
+    return [event for event in converted if event is not None]
 
 
-def _convert_event(event: ObservedEvent, since: float, until: float) -> IncidentEvent | None:
+def _convert_event(event: ObservedEvent, since: float, until: float, lifecycle: PodLifecycle) -> IncidentEvent | None:
     """Convert the Event of a pod or a node. Return None if it is routine, or outside the period."""
     reason = event.reason
     if reason in _ROUTINE_REASONS:
@@ -62,11 +74,15 @@ def _convert_event(event: ObservedEvent, since: float, until: float) -> Incident
         text = f"{name}: {text}"
 
     count = event.count
-    if first < since:  # Only its last occurrence is known to lie in the period.
+    is_first_normal = lifecycle.explains(event, first)
+    is_last_normal = lifecycle.explains(event, last)
+    only_last_counts = first < since or (is_first_normal and not is_last_normal)
+    if only_last_counts:
         if count > 1:
             text += f" (the last of {count} in {format_age(last - first)})"
         first = last
         count = 1
+    is_normal = is_last_normal and (is_first_normal or only_last_counts)
 
     return IncidentEvent(
         timestamp=first,
@@ -74,9 +90,10 @@ def _convert_event(event: ObservedEvent, since: float, until: float) -> Incident
         kind=reason,
         member=name if is_pod else "",
         text=text,
-        severe=event.is_warning or reason == "Killing",
+        severe=(event.is_warning and not is_normal) or reason == "Killing",
         count=count,
         source="event",
+        node="" if is_pod else name,
     )
 
 

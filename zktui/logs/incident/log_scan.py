@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from contextlib import aclosing, suppress
+from itertools import dropwhile
 
 from zktui.core.diagnosis.log_tail import read_last_lines
 from zktui.core.interfaces import LogRange, LogSource
@@ -13,14 +14,20 @@ from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import is_server_info
 from zktui.logs.history import LogHistoryReader
 from zktui.logs.incident.from_logs import IncidentScanner
+from zktui.logs.incident.model import IncidentEvent
+from zktui.logs.incident.signatures import SNAP_TEXT
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
+from zktui.util.text import parse_timestamp
 
 CHUNK_LINES = 5_000
 """The number of lines that are scanned before yielding to the event loop, which a screen may be waiting for."""
 LEVEL_TAIL_LINES = 200
 LEVEL_TIMEOUT = 2.0
 """The time limit in seconds for reading the end of a log to learn its level."""
+SYNC_SECONDS = 120.0
+SYNC_BURST_SECONDS = 30.0
+"""A healthy follower logs digest mismatches for up to this long, within `SYNC_SECONDS` of a SNAP sync's start."""
 NO_PREVIOUS_LOG_TEXT = "previous terminated container"
 """Part of the kubelet's error message for a container that has never been restarted."""
 
@@ -38,12 +45,29 @@ class LogScan:
         self._logs = logs
         self._container = container
         self._has_info = False
+        self._first_key = ""
+        """The sort key of the period's start. Earlier lines are only searched for a SNAP sync."""
+        self._sync_times: list[float] = []
+
+    def list_events(self) -> list[IncidentEvent]:
+        return [event for event in self.scanner.list_events() if not self._is_effect_of_sync(event)]
+
+    def _is_effect_of_sync(self, event: IncidentEvent) -> bool:
+        if event.kind != "digest" or event.until - event.timestamp > SYNC_BURST_SECONDS:
+            return False
+        times = list(self._sync_times)
+        started_at = self.pod.get_start_time(self._container)
+        if not self._has_info and started_at is not None:  # Such a log does not show the sync that follows a start.
+            times.append(started_at)
+        return any(time <= event.timestamp and event.until <= time + SYNC_SECONDS for time in times)
 
     async def run(self, since: float) -> None:
+        self._first_key = stamp_sort_key(format_log_stamp(since))
+        log_range = LogRange(since=format_log_stamp(since - SYNC_SECONDS))
         containers = [(self.pod, self._container)]
         previous = LogHistoryReader(self._logs)
         current = LogHistoryReader(self._logs)
-        async with aclosing(current.read(containers, LogRange(since=format_log_stamp(since)))) as batches:
+        async with aclosing(current.read(containers, log_range)) as batches:
             # Both logs are requested at once, so that a dead node costs one timeout.
             async with asyncio.TaskGroup() as group:
                 previous_scan = group.create_task(self._scan_previous(previous, since))
@@ -72,7 +96,8 @@ class LogScan:
     async def _scan(self, lines: Sequence[LogLine], *, after: str) -> None:
         for start in range(0, len(lines), CHUNK_LINES):
             chunk = [line for line in lines[start : start + CHUNK_LINES] if stamp_sort_key(line.stamp) > after]
-            self.scanner.feed(chunk)
+            self._sync_times += [parse_timestamp(line.stamp) or 0 for line in chunk if SNAP_TEXT in line.text]
+            self.scanner.feed(dropwhile(lambda line: stamp_sort_key(line.stamp) < self._first_key, chunk))
             self._has_info = self._has_info or any(is_server_info(line.text) for line in chunk)
             await asyncio.sleep(0)
 

@@ -3,20 +3,28 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import NamedTuple
 
 from msgspec import Struct
 
 from zktui.core.interfaces import Clock, DynamicClient, LogSource, MemberClient
+from zktui.core.load.client_pods import PodLocator
 from zktui.core.logs.log_buffer import LogLine
 
 MAX_EVIDENCE_LINES = 50
 """The number of log lines that are kept for one event. `IncidentEvent.count` has the total."""
 EXIT_KIND = "exited"
+REPEATED_KIND = "repeated"
 _PROBLEM_LABELS = {
     "fsync": "slow disk",
     "pause": "JVM pause",
     "expired": "expired sessions",
     "connections": "connection limit reached",
+    "oversized": "oversized requests",
+    "auth": "failed authentication",
+    "quota": "exceeded quota",
+    "digest": "digest mismatches",
+    "later-zxid": "clients with a later zxid",
     "trunc": "transaction log truncated",
     "memory": "out of memory",
     "disk": "disk full",
@@ -42,6 +50,13 @@ def get_problem_label(kind: str) -> str:
     return _PROBLEM_LABELS.get(kind, kind)
 
 
+class LoggedClient(NamedTuple):
+    ip: str
+    first_seen: float
+    host: str | None = None
+    """Its pod or node, such as `pod shop/cart-7`."""
+
+
 class IncidentEvent(Struct, frozen=True):
     timestamp: float
     """When the event started, in seconds since the epoch."""
@@ -61,6 +76,12 @@ class IncidentEvent(Struct, frozen=True):
     """The first log lines of the event, and the last one."""
     source: str = "log"
     """The source: log, event, pod, server or maintenance."""
+    node: str = ""
+    """The node of a node's Event, or of a step of a maintenance."""
+    clients: tuple[LoggedClient, ...] = ()
+    """The addresses that the text names."""
+    is_planned: bool = False
+    """Whether the event is a step of a maintenance, or an expected effect of one."""
 
 
 class IncidentSources(Struct, frozen=True, kw_only=True):
@@ -69,6 +90,7 @@ class IncidentSources(Struct, frozen=True, kw_only=True):
     logs: LogSource
     objects: DynamicClient | None
     members: MemberClient
+    pods: PodLocator
     clock: Clock
     state_dir: Path
     """The directory that holds the journals of maintenance runs."""

@@ -23,6 +23,10 @@ class QuorumLoss(Struct, frozen=True):
     ended_at: float | None
     """When the next leader was elected, or None if the logs do not show that."""
 
+    @property
+    def seconds(self) -> float:
+        return 0.0 if self.ended_at is None else self.ended_at - self.started_at
+
 
 class RoleChange(NamedTuple):
     timestamp: float
@@ -34,6 +38,8 @@ def list_role_changes(events: Iterable[IncidentEvent]) -> list[RoleChange]:
     """Return the role changes in order. An event can combine several."""
     changes: list[RoleChange] = []
     for event in events:
+        if event.kind == "leader-lost" and not event.severe:  # A server that was starting has not had a leader yet.
+            continue
         if event.source == "server":
             changes.append(RoleChange(event.timestamp, event.kind, event.member))
         elif event.source == "log" and event.kind in ROLE_KINDS:

@@ -62,6 +62,7 @@ def convert_run_steps(run_id: str, user: str, steps: Iterable[JournalEvent]) -> 
             text=f"{step.text} ({run})",
             severe=step.kind == JournalKind.EVICT,
             source="maintenance",
+            node=step.node,
         )
         for step in steps
     ]

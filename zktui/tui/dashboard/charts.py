@@ -28,6 +28,7 @@ class Metric(Struct, frozen=True):
     get_value: Callable[[MemberLoad], float | None]
     is_time: bool = False
     """Whether the metric is a mean in milliseconds, which needs the server's counters."""
+    needs_mntr: bool = False
 
 
 WRITE_LATENCY = Metric("Write latency ms", lambda load: load.writes.mean, is_time=True)
@@ -38,13 +39,21 @@ METRICS = (
     Metric("Fsync time ms", lambda load: load.fsyncs.mean, is_time=True),
     Metric("Outstanding requests", lambda load: load.outstanding),
     Metric("Connections", lambda load: load.connections),
+    Metric("Znodes", lambda load: load.znodes),
+    Metric("Watches", lambda load: load.watches, needs_mntr=True),
 )
 
 
-def find_missing_source(history: LoadHistory) -> str:
-    """Return what to enable if no member has counters, and otherwise ""."""
-    advice = [meter.missing_source for _, meter in history.list_serving()]
-    return advice[0] if advice and all(advice) else ""
+def _find_missing_source(metric: Metric, history: LoadHistory) -> str | None:
+    """Return what to enable if no member can report the metric."""
+    meters = [meter for _, meter in history.list_serving()]
+    if not meters:
+        return None
+    if metric.is_time and all(meter.missing_source for meter in meters):
+        return meters[0].missing_source
+    if metric.needs_mntr and not any(meter.can_report_metrics for meter in meters):
+        return "Needs mntr or the AdminServer."
+    return None
 
 
 class Chart(Pane):
@@ -71,20 +80,20 @@ class Chart(Pane):
     def _ask_for_drawing(self) -> None:
         self.post_message(self.Resized())
 
-    async def draw(self, data: ChartData, missing_source: str) -> None:
+    async def draw(self, data: ChartData, history: LoadHistory) -> None:
         """Draw the chart, if it is visible and has a new sample, size or color."""
         size = self._canvas.size
+        missing_source = _find_missing_source(self._metric, history)
         state = (data.samples[-1], data.colors, missing_source, size)
         if not size.area or state == self._drawn_state:
             return
 
-        lacks_source = self._metric.is_time and bool(missing_source)
-        if lacks_source:
+        if missing_source is not None:
             self._canvas.update(to_content(Span(missing_source, Tone.WAITING)), layout=False)
         else:
             drawing = await asyncio.to_thread(draw_chart, data, self._metric.get_value, size)
             self._canvas.update(drawing, layout=False)
-        self._canvas.set_class(lacks_source, "-advice")
+        self._canvas.set_class(missing_source is not None, "-advice")
         self.set_title(self._build_title(data.samples[-1], data.colors))
         self._drawn_state = state
 

@@ -10,24 +10,14 @@ from zktui.core.load.history import LoadHistory
 from zktui.core.load.model import ClientLoad
 from zktui.core.load.monitor import FAST_INTERVAL, MAX_PAUSE, PAUSE_FACTOR, RETRY_INTERVAL, SAMPLE_INTERVAL
 from zktui.session import Session
-from zktui.tui.dashboard.lists import MAX_ROWS, ListPane, build_note, build_source_notes
-from zktui.tui.ensemble.load_format import format_rate
-from zktui.tui.support.text import Span
+from zktui.tui.dashboard.client_table import ClientOrder, ClientRow, build_client_table, rank_clients
+from zktui.tui.dashboard.lists import ListPane, build_note, build_source_notes
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.page import PageRow, build_table_rows
-from zktui.util.document import TableColumn
-from zktui.util.text import format_time
-
-COLUMNS = (
-    TableColumn("req/s", align_right=True),
-    TableColumn("client"),
-    TableColumn("member"),
-    TableColumn("session", drop_priority=1),
-)
+from zktui.util.text import format_count, format_time
 
 
 class ClientsPane(ListPane):
-    """Lists the sessions by request rate. It reads them only while it exists, and a long list only on request."""
+    """Lists the clients' pods or addresses. It reads them only while it exists, and a long list only on request."""
 
     ERROR_SUBJECT = "The client list"
 
@@ -39,6 +29,8 @@ class ClientsPane(ListPane):
         """The meter, if its last reading is recent enough to begin the next interval."""
         self._pods = ClientPods(session.cluster)
         self._reading = ClientReading(None, {}, {})
+        self._order = ClientOrder.REQUESTS
+        self._rows: list[ClientRow] = []
         self._read_timestamp = 0.0
         self._read_due = -math.inf
         self._is_reading = False
@@ -87,6 +79,7 @@ class ClientsPane(ListPane):
             self._is_reading = False
 
         self._meter = meter
+        self._rows = rank_clients(self._reading, self._order)
         self._read_timestamp = clock.timestamp()
         if self._reading.clients is not None or not self._reading.missing_sources:
             pause = min(MAX_PAUSE, PAUSE_FACTOR * (clock.now() - started_at))
@@ -94,15 +87,17 @@ class ClientsPane(ListPane):
         self._paint()
         self.update()
 
-    def _list_clients(self) -> list[ClientLoad]:
-        return (self._reading.clients or [])[:MAX_ROWS]
+    def switch_order(self) -> None:
+        self._order = ClientOrder.CONNECTIONS if self._order is ClientOrder.REQUESTS else ClientOrder.REQUESTS
+        self._rows = rank_clients(self._reading, self._order)
+        self.page.scroll_home(animate=False, immediate=True)
+        self.update()
 
     def _list_visible_addresses(self) -> list[str]:
-        clients = self._list_clients()
-        lines_above = max(0, self.page.virtual_size.height - len(clients))
+        lines_above = max(0, self.page.virtual_size.height - len(self._rows))
         first = self.page.scroll_offset.y - lines_above
         end = first + self.page.size.height
-        return [client.address for client in clients[max(0, first) : max(0, end)]]
+        return [row.ip for row in self._rows[max(0, first) : max(0, end)] if isinstance(row, ClientLoad)]
 
     async def _look_up_pods(self) -> None:
         try:
@@ -113,27 +108,24 @@ class ClientsPane(ListPane):
             self._is_looking_up = False
 
     def _paint(self) -> None:
-        clients = self._list_clients()
-        names = [self._pods.get_name(client.address) or client.address for client in clients]
+        hosts = {row.ip: self._pods.get_host(row.ip) for row in self._rows if isinstance(row, ClientLoad)}
         status = self._describe_status()
-        state = (self._read_timestamp, names, status, self._pods.is_forbidden)
+        state = (self._read_timestamp, self._order, hosts, status, self._pods.is_forbidden)
         if state == self._shown_state:
             return
         self._shown_state = state
 
-        rows: list[PageRow] = build_source_notes(
-            self._load_history, self._reading.missing_sources, self._reading.errors
-        )
+        reading = self._reading
+        rows = build_source_notes(self._load_history, reading.missing_sources, reading.errors)
         if status:
             rows.append(build_note(status))
+        if reading.omitted_connections:
+            count = format_count(reading.omitted_connections, "connection")
+            rows.append(build_note(f"cons omits {count}. To list the TLS port, enable the AdminServer.", Tone.WAITING))
         if self._pods.is_forbidden:
             rows.append(build_note("For pod names, allow listing all pods."))
-        if clients:
-            cells = [
-                (format_rate(client.request_rate), name, client.member, Span(hex(client.session), Tone.DIM))
-                for client, name in zip(clients, names, strict=True)
-            ]
-            rows += build_table_rows(COLUMNS, cells)
+        if self._rows:
+            rows += build_client_table(self._rows, hosts, self._order)
         self.page.show(rows)
 
     def _describe_status(self) -> str:
@@ -143,7 +135,7 @@ class ClientsPane(ListPane):
         if self._is_automatic:
             if reading.clients is None:
                 return "" if reading.missing_sources or reading.errors else "Measuring…"
-            return "" if reading.clients else "No client is connected."
+            return "" if self._rows or reading.omitted_connections else "No client has an open session."
 
         if self._is_reading:
             return "Measuring…"

@@ -62,6 +62,7 @@ class PathsPane(ListPane):
 
     def __init__(self) -> None:
         super().__init__("Busiest paths", id="paths")
+        self.border_subtitle = "omits failed reads"
 
     def show(self, history: LoadHistory, now: float) -> None:
         meters = {member.pod.name: meter for member, meter in history.list_serving()}
@@ -76,7 +77,7 @@ class PathsPane(ListPane):
         elif not meters:
             rows.append(build_note("No member is answering."))
         elif any(meter.get_interval(now) is not None for meter in meters.values()):
-            rows.append(build_note("None is read or written."))
+            rows.append(build_note("The servers have counted none."))
         self.page.show(rows or [build_note("Measuring…")])
 
 

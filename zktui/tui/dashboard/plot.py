@@ -53,7 +53,7 @@ def draw_chart(data: ChartData, get_value: Callable[[MemberLoad], float | None],
     for name, color in data.colors.items():
         peaks = compute_peaks(data.samples, partial(get_member_value, name), count=last_column + 1, step=step)
         for columns, values in _iter_segments(peaks):
-            plot.plot(columns, values, marker="hd", color=Color.parse(color).rgb)
+            plot.plot(columns, values, marker="braille", color=Color.parse(color).rgb)
             highest = max(highest, *values)
 
     top = _round_up(highest)

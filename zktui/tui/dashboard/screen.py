@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from itertools import cycle
 from typing import ClassVar
 
@@ -18,7 +19,7 @@ from zktui.core.load.history import LoadHistory, Mark
 from zktui.core.load.model import EnsembleLoad
 from zktui.core.load.monitor import LoadMonitor
 from zktui.session import Session
-from zktui.tui.dashboard.charts import METRICS, Chart, find_missing_source
+from zktui.tui.dashboard.charts import METRICS, Chart
 from zktui.tui.dashboard.clients import ClientsPane
 from zktui.tui.dashboard.legend import build_legend
 from zktui.tui.dashboard.lists import EventsPane, PathsPane
@@ -30,14 +31,13 @@ from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.util.natsort import sort_naturally
 
-ALL_CHARTS_WIDTH = 118
-ALL_CHARTS_HEIGHT = 34
-"""The size from which all charts are shown at once."""
-CHARTS_PER_PAGE = 2
+GRID_WIDTH = 118
+GRID_HEIGHT = 34
+"""The size from which the charts are in two rows."""
 LOG_DELAY = 5.0
 """Seconds after an election or a container's start by which the logs should show it."""
 WIDE_WIDTH = 160
-"""The width from which the three lists are side by side."""
+"""The width from which the three lists are side by side, and a row has four charts."""
 
 
 class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
@@ -46,6 +46,7 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("right,l", "turn_page(1)", "More charts", key_display="→", priority=True),
         Binding("left,h", "turn_page(-1)", "Previous charts", show=False, priority=True),
+        Binding("s", "sort_clients", "Sort clients"),
         Binding("r", "reload", "Refresh"),
         Binding("escape,H", "dismiss", "Back", key_display="esc"),
         Binding("tab", "app.focus_next", "Next list"),
@@ -58,7 +59,8 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
         #charts { height: 3fr; grid-size: 3 2; }
         #lists { height: 2fr; grid-size: 2 2; grid-columns: 4fr 3fr; grid-rows: 2fr 1fr; }
         #events { column-span: 2; }
-        &.-paged #charts { height: 2fr; grid-size: 2 1; }
+        &.-wide #charts { grid-size: 4 2; }
+        &.-small #charts { height: 2fr; grid-size: 2 1; }
         &.-wide #lists { height: 1.3fr; grid-size: 3 1; grid-columns: 5fr 3fr 5fr; }
         &.-wide #events { column-span: 1; }
         &.-zoomed #charts, &.-zoomed #legend { display: none; }
@@ -134,12 +136,12 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
             self._charts_due.clear()
             data = ChartData(samples=tuple(history.samples), marks=tuple(history.marks), colors=self._assign_colors())
             for chart in self._charts:
-                await chart.draw(data, find_missing_source(history))
+                await chart.draw(data, history)
 
     # -- layout and keys
 
     def on_resize(self, event: events.Resize) -> None:
-        self.set_class(event.size.width < ALL_CHARTS_WIDTH or event.size.height < ALL_CHARTS_HEIGHT, "-paged")
+        self.set_class(event.size.width < GRID_WIDTH or event.size.height < GRID_HEIGHT, "-small")
         self.set_class(event.size.width >= WIDE_WIDTH, "-wide")
         self._show_page()
         self._paint(self._painter.view)
@@ -147,19 +149,31 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
     def on_chart_resized(self) -> None:
         self._charts_due.set()
 
+    @property
+    def _page_size(self) -> int:
+        if self.has_class("-small"):
+            return 2
+        return 8 if self.has_class("-wide") else 6
+
     def _show_page(self) -> None:
+        self._page_number %= math.ceil(len(self._charts) / self._page_size)
+        # The last page is filled with the charts before its own.
+        first = min(self._page_number * self._page_size, len(self._charts) - self._page_size)
         for index, chart in enumerate(self._charts):
-            chart.display = not self.has_class("-paged") or index // CHARTS_PER_PAGE == self._page_number
+            chart.display = first <= index < first + self._page_size
         self.refresh_bindings()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
         if action == "turn_page":
-            return self.has_class("-paged") and not self.has_class("-zoomed")
+            return self._page_size < len(self._charts) and not self.has_class("-zoomed")
         return True
 
     def action_turn_page(self, step: int) -> None:
-        self._page_number = (self._page_number + step) % (len(self._charts) // CHARTS_PER_PAGE)
+        self._page_number += step
         self._show_page()
+
+    def action_sort_clients(self) -> None:
+        self._clients.switch_order()
 
     def action_zoom(self) -> None:
         """Give the lists the whole screen, or bring the charts back."""

@@ -18,7 +18,7 @@ from zktui.logs.history import LogHistoryReader
 from zktui.logs.markers import get_marker_run_id, to_step_marker
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.report.log_markers import load_markers
+from zktui.maintenance.report.log_markers import drop_other_pods, load_markers
 from zktui.tui.support.app_access import get_app
 from zktui.tui.widgets.pane import Pane
 from zktui.util.text import format_count, format_path
@@ -97,7 +97,10 @@ class BackfillExportMixin(Pane):
 
         async def fetch() -> None:
             steps = await asyncio.to_thread(load_markers, journals)
-            members = {member.pod.name for member in self._ensemble.members} if self._ensemble is not None else ()
+            members = set[str]()
+            if self._ensemble is not None:
+                members = {member.pod.name for member in self._ensemble.members}
+                steps = drop_other_pods(steps, self._ensemble.ensemble.namespace, members)
             markers = [to_step_marker(run_id, step, members) for step in steps]
             since = format_log_stamp(started_at - RUN_LEAD_SECONDS)
             self._start_backfill(LogRange(since=since), f"loading logs of run {run_id}", since, markers=markers)

@@ -9,7 +9,7 @@ from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.logs.markers import make_marker, to_step_marker
-from zktui.maintenance.report.log_markers import select_markers
+from zktui.maintenance.report.log_markers import drop_other_pods, select_markers
 from zktui.session import Session
 
 MarkerCallback = Callable[[LogLine], object]
@@ -89,7 +89,7 @@ class MarkerTracker:
             members = {member.pod.name for member in ensemble.members}
             for node in engine.run.nodes:
                 members.update(pod.key.name for pod in node.pods if pod.ensemble == ensemble.key)
-            for event in select_markers(events):
+            for event in drop_other_pods(select_markers(events), ensemble.ensemble.namespace, members):
                 self._add_marker(to_step_marker(engine.run.id, event, members))
 
     def _emit_marker(self, level: LogLevel, text: str) -> None:

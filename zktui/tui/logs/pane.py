@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import ClassVar, NamedTuple, Self
 
 from textual.app import ComposeResult
@@ -82,7 +82,6 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         Binding("W", "toggle_wrap", "Wrap", show=False),
         Binding("g", "go_to_time", "Go to time", show=False),
         Binding("P", "load_previous", "Previous logs", show=False),
-        Binding("i", "incident", "Incident", show=False),
         Binding("y", "copy", "Copy", show=False),
         Binding("w", "save", "Save", show=False),
         Binding("tab", "toggle_save_all", "Filtered/all"),
@@ -358,12 +357,13 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
     def action_toggle_wrap(self) -> None:
         self._log_view.toggle_wrap()
 
-    def action_incident(self) -> None:
-        """Open the timeline of the last hour. Choosing an event shows the log lines of its time."""
+    def open_incident(self, show_pane: Callable[[], None]) -> None:
+        """Open the timeline of the last hour. Choosing an event shows this pane, with the log lines of its time."""
         from zktui.tui.logs.incident import IncidentScreen  # noqa: PLC0415  # keeps the first paint fast
 
         def on_chosen(target: str | None) -> None:
             if target is not None:
+                show_pane()
                 self.go_to_time(target)
 
         if self._ensemble is not None:

@@ -108,6 +108,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("5", "runs", "Runs", group=PANE_KEYS),
         Binding("r", "runs", "Runs", show=False),
         Binding("n", "focus_pane('nodes')", "Nodes", group=PANE_KEYS),
+        Binding("i", "incident", "Incident", show=False),
         Binding("V", "problems", "Problems", show=False),
         Binding("B", "budget", "PDB details", show=False),
         Binding("K", "look_elsewhere", "Context, namespace"),
@@ -626,8 +627,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             get_app(self).push_screen(DashboardScreen(self._session, self._painter, self._load_monitor, history))
 
     def action_incident(self) -> None:
-        self.action_focus_pane("logs")
-        self._log_pane.action_incident()
+        self._log_pane.open_incident(show_pane=lambda: self.action_focus_pane("logs"))
 
     def action_lesson(self, command: str) -> None:
         if self._lessons is not None:

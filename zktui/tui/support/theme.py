@@ -130,9 +130,9 @@ ANSI_VARIABLES = {
 }
 """The variables that the tones need in a theme that uses the terminal's own colors."""
 
-DARK_MEMBER_COLORS = ("#56C7E8", "#C79BFF", "#FF9BC8", "#7FA8FF", "#4FD8C4", "#D8B48A", "#E58BE0", "#A9BACB")
+DARK_MEMBER_COLORS = ("#56C7E8", "#E58BE0", "#D8B48A", "#7F8CFF", "#D5DEE8", "#4FD8C4", "#FF9BC8", "#C79BFF")
 """The members' colors in logs and charts. They avoid green, yellow and red, which carry meaning."""
-LIGHT_MEMBER_COLORS = ("#00708F", "#6B2FB3", "#B0306F", "#1F4FBF", "#00756A", "#7A5520", "#952B90", "#4A5A6B")
+LIGHT_MEMBER_COLORS = ("#00708F", "#952B90", "#7A5520", "#1F4FBF", "#4A5A6B", "#00756A", "#B0306F", "#6B2FB3")
 
 
 def apply_context_color(widget: Widget, color: str) -> None:

@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from zktui.tui.support.format import CellContent, measure_cell, pad_cell, to_spans
-from zktui.tui.support.text import Span, fit_spans
+from zktui.tui.support.text import Span, elide_middle, fit_spans, sanitize
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.columns import Column, layout_columns
+from zktui.tui.widgets.columns import Column, PlacedColumn, layout_columns
 from zktui.util.document import TableColumn
 from zktui.util.short_names import COMPACT_WIDTH, ShortNames
 
@@ -21,6 +21,8 @@ class TableLine(Struct, frozen=True):
     columns: tuple[Column, ...]
     widths: tuple[int, ...]
     indent: int
+    keeps_end: tuple[bool, ...]
+    """For each column, whether its cells are cut in the middle."""
 
     @property
     def full_width(self) -> int:
@@ -31,13 +33,19 @@ class TableLine(Struct, frozen=True):
         placed, gap = layout_columns(self.columns, self.widths, max(1, width - self.indent))
         spans = [Span(" " * self.indent)]
         for column in placed:
-            cell = fit_spans(self.cells[column.index], column.width, names)
+            cell = self._fit_cell(column, names)
             align = self.columns[column.index].align
             if column is not placed[-1]:
                 spans += [*pad_cell(cell, column.width, align), Span(" " * gap)]
             else:
                 spans += pad_cell(cell, column.width, align) if align == "right" else cell
         return spans
+
+    def _fit_cell(self, column: PlacedColumn, names: ShortNames) -> list[Span]:
+        cell = self.cells[column.index]
+        if self.keeps_end[column.index]:
+            cell = [Span(elide_middle(sanitize(span.text), column.width), span.tone) for span in cell]
+        return fit_spans(cell, column.width, names)
 
 
 def build_table_lines(
@@ -55,15 +63,16 @@ def build_table_lines(
         for index in range(len(columns)):
             widths[index] = max(widths[index], measure_cell(row[index]))
 
-    layout = tuple(map(_to_layout_column, columns))
-    return [TableLine(cells, layout, tuple(widths), indent) for cells in cell_rows]
+    layout = tuple(map(_to_layout_column, columns, widths))
+    keeps_end = tuple(column.keeps_end for column in columns)
+    return [TableLine(cells, layout, tuple(widths), indent, keeps_end) for cells in cell_rows]
 
 
-def _to_layout_column(column: TableColumn) -> Column:
+def _to_layout_column(column: TableColumn, content_width: int) -> Column:
     return Column(
         column.title,
         min_width=0,
-        max_width=max(COMPACT_WIDTH, len(column.title)),
+        max_width=content_width if column.keeps_end else max(COMPACT_WIDTH, len(column.title)),
         align="right" if column.align_right else "left",
         drop_priority=column.drop_priority,
     )

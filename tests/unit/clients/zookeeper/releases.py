@@ -14,6 +14,8 @@ from tests.deadline import CLUSTER_DEADLINE
 from zktui.demo.kubelet import zk_distribution
 
 COPY_GOAL = zk_distribution.COPY_GOAL.replace("copy-dependencies", "copy")
+CURATOR_VERSION = "5.7.1"
+GUAVA = "com.google.guava:guava:32.0.0-jre"
 NETTY_EPOLL = "io.netty:netty-transport-classes-epoll:4.1.119.Final"
 PROMETHEUS_LIBRARIES = ("simpleclient", "simpleclient_common", "simpleclient_hotspot", "simpleclient_servlet")
 PROMETHEUS_CONFIG = (
@@ -48,6 +50,15 @@ def with_netty(current: zk_distribution.ZooKeeperDistribution) -> zk_distributio
     directory = zk_distribution.get_cache_dir().with_name(f"zookeeper-netty-{current.version}")
     if not directory.is_dir():
         _download([NETTY_EPOLL], directory)
+    return replace(current, classpath=f"{current.classpath}:{directory}/*", cds_flags=())
+
+
+def with_curator(current: zk_distribution.ZooKeeperDistribution) -> zk_distribution.ZooKeeperDistribution:
+    """Return the release with the jars of Curator's recipes."""
+    directory = zk_distribution.get_cache_dir().with_name(f"curator-{CURATOR_VERSION}")
+    if not directory.is_dir():
+        names = ("client", "framework", "recipes")
+        _download([GUAVA, *(f"org.apache.curator:curator-{name}:{CURATOR_VERSION}" for name in names)], directory)
     return replace(current, classpath=f"{current.classpath}:{directory}/*", cds_flags=())
 
 

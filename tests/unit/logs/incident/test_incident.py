@@ -10,8 +10,8 @@ import pytest
 
 from tests.unit.logs.incident.helpers import BASE_TIME, make_line, scan
 from zktui.logs.incident.from_events import convert_kube_events
-from zktui.logs.incident.from_logs import SIGNATURES
 from zktui.logs.incident.model import MAX_EVIDENCE_LINES, get_problem_label
+from zktui.logs.incident.signatures import SIGNATURES
 from zktui.logs.incident.timeline import build_timeline
 from zktui.logs.timestamps import format_log_stamp
 

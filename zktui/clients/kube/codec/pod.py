@@ -67,6 +67,7 @@ def decode_pod_spec(spec: structs.PodSpec, labels: Labels = NO_LABELS, pod_name:
         ),
         priority=spec.priority or 0,
         can_preempt=spec.preemption_policy != "Never",
+        host_network=spec.host_network,
     )
 
 

@@ -215,6 +215,7 @@ class PodSpec(WireStruct):
     node_name: str = ""
     hostname: str = ""
     subdomain: str = ""
+    host_network: bool = False
     containers: list[Container] | None = None
     init_containers: list[Container] | None = None
     tolerations: list[Toleration] | None = None

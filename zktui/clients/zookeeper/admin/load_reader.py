@@ -13,6 +13,8 @@ from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces import Clock, Dialer, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import PodKey
+from zktui.core.zookeeper.metrics import ClientConnection
+from zktui.core.zookeeper.own_sessions import is_own_session
 
 T = TypeVar("T")
 
@@ -27,6 +29,17 @@ class LoadQuery(Generic[T]):
     parse_body: Callable[[bytes], T | None]
     shares_tunnel: bool
     """False if the reply can be so long that the polls would have to wait behind it."""
+    is_partial: Callable[[T, Endpoint], bool] | None = None
+    """Whether the word's reply lacks something that the AdminServer may have."""
+
+
+def _lacks_connections(connections: tuple[ClientConnection, ...], endpoint: Endpoint) -> bool:
+    """`cons` lists only the port on which it is asked, while `srvr` also counts the TLS port."""
+    if endpoint.last_client_count is None:
+        return False
+    counted, _ = endpoint.last_client_count
+    sessions = [connection.session for connection in connections if connection.session is not None]
+    return sum(not is_own_session(session) for session in sessions) < counted
 
 
 METRICS = LoadQuery(
@@ -42,6 +55,7 @@ CONNECTIONS = LoadQuery(
     command="connections",
     parse_body=cons.parse_admin_connections,
     shares_tunnel=False,
+    is_partial=_lacks_connections,
 )
 
 
@@ -57,6 +71,8 @@ class LoadReader:
         """Return the data, or a `Rejection` that says what to enable if the server has neither source."""
         if endpoint.takes_words and query.word not in endpoint.disabled_words:
             reply = self._send_word(query, endpoint, pod, timeout)
+            if isinstance(reply, Success):
+                return self._complete(query, reply, endpoint, pod, timeout)
             if reply is not None:
                 return reply
 
@@ -69,6 +85,16 @@ class LoadReader:
         if endpoint.takes_words:
             advice = f"Add {query.word} to 4lw.commands.whitelist."
         return Rejection(403, "Forbidden", advice, self._clock.now())
+
+    def _complete(
+        self, query: LoadQuery[T], reply: Success[T], endpoint: Endpoint, pod: PodKey, timeout: float
+    ) -> Success[T]:
+        """Return the AdminServer's reply in place of a partial one, if it can be had."""
+        is_partial = query.is_partial is not None and query.is_partial(reply.value, endpoint)
+        if not is_partial or not endpoint.may_have_admin_server:
+            return reply
+        whole = self._ask_admin_server(query, endpoint, pod, timeout)
+        return whole if isinstance(whole, Success) else reply
 
     def _send_word(self, query: LoadQuery[T], endpoint: Endpoint, pod: PodKey, timeout: float) -> Reply[T] | None:
         """Send the query's four-letter word. Return None if it is disabled."""

@@ -654,7 +654,11 @@ def _parse_sessions(conf: str, cons: str, dump: str) -> MemberSessions:
         return MemberSessions(min_timeout=min_timeout)
 
     ephemerals = parse_dump(dump)
-    timeouts = {client.session: client.timeout for client in connections if not is_own_session(client.session)}
+    timeouts = {
+        client.session: client.timeout
+        for client in connections
+        if client.session is not None and not is_own_session(client.session)
+    }
     return MemberSessions(
         min_timeout=min_timeout,
         shortest_timeout=min(filter(None, timeouts.values()), default=None),

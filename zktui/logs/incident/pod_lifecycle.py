@@ -1,0 +1,64 @@
+"""Recognizes the warnings that Kubernetes reports while a pod starts or stops normally."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from zktui.core.kube.events import ObservedEvent
+from zktui.core.kube.objects import Pod
+
+START_SECONDS = 120.0
+"""How long a pod may wait for its node and volumes, and how long its server may then take to become Ready."""
+STOP_SECONDS = 60.0
+ROUNDING_SECONDS = 1.0
+"""Kubernetes drops the fractions of a second from these times."""
+_PENDING_REASONS = ("FailedScheduling", "FailedAttachVolume", "FailedMount")
+
+
+class PodLifecycle:
+    """The starts and stops of the members' containers, according to their Events and the pods that exist."""
+
+    def __init__(self, events: Sequence[ObservedEvent], pods: Iterable[Pod]) -> None:
+        self._events = [event for event in events if event.reason in ("Started", "Killing")]
+        self._pods = {pod.uid: pod for pod in pods}
+
+    def explains(self, event: ObservedEvent, time: float) -> bool:
+        """Return whether the Event's occurrence at this time is part of a normal start or stop."""
+        if event.reason in _PENDING_REASONS:
+            return any(time - ROUNDING_SECONDS <= start <= time + START_SECONDS for start in self._list_starts(event))
+        if event.reason != "Unhealthy":
+            return False
+        return self._is_starting(event, time) or self._is_stopping(event, time)
+
+    def _is_starting(self, event: ObservedEvent, time: float) -> bool:
+        pod = self._pods.get(event.object_uid)
+        ready_since = pod.ready_since if pod is not None and pod.ready else None
+        for start in self._list_starts(event):
+            end = start + START_SECONDS
+            if ready_since is not None and ready_since >= start:
+                end = min(end, ready_since)
+            if start - ROUNDING_SECONDS <= time <= end + ROUNDING_SECONDS:
+                return True
+        return False
+
+    def _is_stopping(self, event: ObservedEvent, time: float) -> bool:
+        # The kubelet also reports Killing when it restarts a container for a failed probe.
+        stops = [other for other in self._list_events(event, "Killing") if "probe" not in other.message]
+        return any(stop <= time <= stop + STOP_SECONDS for stop in _list_times(stops))
+
+    def _list_starts(self, event: ObservedEvent) -> list[float]:
+        starts = _list_times(self._list_events(event, "Started"))
+        if (pod := self._pods.get(event.object_uid)) is not None:
+            starts += [time for _, time in pod.start_times]
+        return starts
+
+    def _list_events(self, event: ObservedEvent, reason: str) -> list[ObservedEvent]:
+        """Return the Events with this reason that concern the same pod."""
+        pod = (event.object_name, event.object_uid)
+        return [
+            other for other in self._events if other.reason == reason and (other.object_name, other.object_uid) == pod
+        ]
+
+
+def _list_times(events: Iterable[ObservedEvent]) -> list[float]:
+    return [time for event in events for time in (event.first_seen, event.last_seen) if time is not None]
