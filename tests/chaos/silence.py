@@ -87,6 +87,10 @@ class SilenceTest:
             if problem["code"] in PROBLEM_CODES:
                 self.alarms.append(f"{time.strftime('%X')} status or incident: {problem['message']}")
 
+        for event in incident["events"]:
+            if event["kind"] in ("repeated", "digest", "oversized", "auth", "quota"):
+                self.alarms.append(f"{time.strftime('%X')} incident: {event['message']}")
+
         (report,) = self.cluster.zktui("check", "5", "8", "-o", "json", KUBECONFIG=kubeconfig).json()["ensembles"]
         for check in report["checks"]:
             if check["code"] in CHECK_CODES and check["result"] != "pass":

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import urllib.request
 from contextlib import closing, contextmanager
 
@@ -63,9 +64,16 @@ def test_clients_survive_a_drain_of_the_leaders_node(tmp_path):
         before = read_connections(demo)
         assert len(before) == 5
         assert "warning" not in demo.zktui("maintain", "--ensemble-nodes", "--plan").out
+        incident = demo.zktui("incident", "-o", "json").json()
+        assert [event for event in incident["events"] if event["grave"] or event["kind"] == "repeated"] == []
 
-        result = demo.zktui("maintain", demo.find_member("leader")["node"], "--yes", "--hold", "1")
+        node = demo.find_member("leader")["node"]
+        result = demo.zktui("maintain", node, "--yes", "--hold", "1")
         assert result.code == 0, result
+        summary = demo.zktui("incident").out
+        assert f"Planned maintenance of {node}, with 1 leader election." in summary.splitlines()[0], summary
+        assert "failed probe" not in summary
+        assert not re.search("Evicting .*(orders|billing)", summary)
 
         after = read_connections(demo)
         survivors = before.keys() & after.keys()

@@ -9,6 +9,7 @@ from tests.ui.fake_cluster import FakeMembers
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.interfaces.deltas import PollResult
 from zktui.core.zookeeper.metrics import ClientConnection, RequestCount, ServerMetrics, Timing, WorkCounters
+from zktui.core.zookeeper.own_sessions import is_own_session
 from zktui.core.zookeeper.types import MemberDetail, MemberReport, ServerMode, Zxid
 
 
@@ -27,6 +28,10 @@ class FakeServer:
     outstanding: int = 0
     client_rates: dict[int, int] = field(default_factory=dict)
     """The rate of each session in the list of connections."""
+    addresses: dict[int, str] = field(default_factory=dict)
+    """The addresses of the sessions that do not have one of their own."""
+    tls_clients: int = 0
+    """The connections that `srvr` counts and `cons` omits."""
     received: int = 10**9
     own: int = 0
     reads: Timing = field(default_factory=lambda: Timing(10**9, 10**8))
@@ -76,7 +81,7 @@ class LoadedMembers(FakeMembers):
             server.mode,
             zxid=Zxid(self.zxid),
             version=server.version,
-            connections=len(server.client_rates),
+            connections=server.tls_clients + sum(not is_own_session(session) for session in server.client_rates),
             latency=(0, 2.0, 90),
             outstanding=server.outstanding,
             znodes=127,
@@ -108,7 +113,9 @@ class LoadedMembers(FakeMembers):
         server = self.servers[pod.name]
         now = self._world.clock.now()
         connections = tuple(
-            ClientConnection(session, f"10.9.{session // 250}.{session % 250}:4000", round(rate * now))
+            ClientConnection(
+                session, server.addresses.get(session, f"10.9.{session // 250}.{session % 250}:4000"), round(rate * now)
+            )
             for session, rate in server.client_rates.items()
         )
         return await self._reply(server, "cons", connections)

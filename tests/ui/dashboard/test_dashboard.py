@@ -32,12 +32,13 @@ class Harness:
         self.server = self.members.servers["zk-0"]
         vars(self.server).update(read_rate=500, write_rate=2, write_time=419)
         self.looked_up = []
+        self.pod_prefix = "cart"
         self._session = replace(session, members=self.members)
         session.cluster.list_pods_by_ip = self._list_pods_by_ip
 
     async def _list_pods_by_ip(self, address):
         self.looked_up.append(address)
-        live = Pod("shop", f"cart-{address.rpartition('.')[2]}", "live", phase="Running")
+        live = Pod("shop", f"{self.pod_prefix}-{address.rpartition('.')[2]}", "live", phase="Running")
         return Success((Pod("shop", "old-job", "old", phase="Succeeded"), live), 0.0)
 
     @asynccontextmanager
@@ -111,8 +112,9 @@ async def test_dashboard_lists_clients_paths_and_elections(world, harness, monke
     async with harness.open(LARGE) as pilot:
         await pilot.press("H")
         await harness.run(3)
-        await harness.see(r"500  shop/cart-2  zk-0.*\n.* 2  shop/cart-1", r"500 +0  /solr\[b\]", "0 +2  /kafka")
-        await harness.see("14:00:07  zk-1: Elected leader", "Write latency ms  419  –  –", "600┤", "Connections  3")
+        await harness.see(r"500 +1  shop/cart-2  zk-0.*\n.* 2 +1  shop/cart-1", r"500 +0  /solr\[b\]", "0 +2  /kafka")
+        await harness.see("14:00:07  zk-1: Elected leader", "Write latency ms  419  –  –", "600┤", "Connections  2")
+        await harness.see("Znodes  127", "Watches  1200", "omits failed reads")
         assert "9000" not in read_screen(pilot)
 
         harness.members.elect()
@@ -136,16 +138,56 @@ async def test_many_clients_are_read_on_request_and_only_visible_ones_are_looked
 
         await pilot.press("r")
         await harness.run(9)
-        await harness.see("15000  shop/cart-0 ", "As of 14:13")
+        await harness.see("15000 +1  shop/cart-0 ", "As of 14:13")
         assert harness.members.requests["cons"] == 2 * 3
         assert len(harness.looked_up) == read_screen(pilot).count("shop/cart")
+
+
+@pytest.mark.slow
+async def test_client_that_leaks_idle_connections_is_kept_and_can_be_sorted_first(harness):
+    busy = dict.fromkeys(range(1, 151), 5)
+    leaked = dict.fromkeys(range(1000, 1060), 0)
+    harness.server.client_rates = busy | leaked
+    harness.server.addresses = {session: f"10.8.0.222:{session}" for session in leaked}
+    harness.pod_prefix = "inventory-reconciler-652mbv2twk"
+    async with harness.open(SMALL) as pilot:
+        await pilot.press("H")
+        await harness.run(3)
+        await harness.see(r"▼REQ/S.*\n.* 5 +1 +shop/\w+….*twk-1 ")
+        await pilot.press("G")
+        await harness.see(r" 0 +60 +shop/.*twk-222")
+        await pilot.press("s")
+        await harness.see(r"▼CONNS.*\n.* 0 +60 +shop/.*twk-222")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("tls_clients", "patterns"),
+    [(0, [r"502 +– +\(short sessions\)"]), (2, [r"502 +– +\(TLS or short sessions\)", "cons omits 2 connections"])],
+)
+async def test_requests_that_no_listed_client_explains_get_a_row(harness, tls_clients, patterns):
+    harness.server.tls_clients = tls_clients
+    async with harness.open(SMALL) as pilot:
+        await pilot.press("H")
+        await harness.run(3)
+        await harness.see(*patterns)
+
+
+async def test_incident_opens_from_the_members_pane(harness):
+    async with harness.open(SMALL) as pilot:
+        members_grid = pilot.app.focused
+        await pilot.press("i")
+        await harness.see("Incident summary")
+        await pilot.press("escape")
+        await wait_until(pilot, lambda: pilot.app.focused is members_grid)
 
 
 @pytest.mark.slow
 async def test_small_screen_pages_through_the_charts(harness):
     async with harness.open(SMALL) as pilot:
         await harness.see("H dashboard")
-        for key, titles in (("H", "Requests.*Write"), ("right", "Read latency.*Fsync"), ("l", "Outstanding.*Conn")):
+        pages = ("Requests.*Write", "Read latency.*Fsync", "Outstanding.*Conn", "Znodes.*Watches", "Requests.*Write")
+        for key, titles in zip(("H", "right", "l", "l", "l"), pages, strict=True):
             await pilot.press(key)
             await harness.see(titles, r"now\W+-30s.*now")
             assert read_screen(pilot).count("-30s") == 2

@@ -284,7 +284,7 @@ async def test_incident_event_jumps_to_log_lines_at_its_time(world: FakeWorld, t
             "zk-1",
             uid,
             format_log_stamp(TIMESTAMP - 100 + n),
-            LINE_TEMPLATE.format("WARN", slow_fsync if n == 50 else f"line {n}"),
+            LINE_TEMPLATE.format("WARN", slow_fsync) if n == 50 else LINE_TEMPLATE.format("INFO", f"line {n}"),
         )
         for n in range(99)
     ]

@@ -98,8 +98,7 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
     log_range = LogRange(tail=read_tail, since=time_range.since, previous=request.previous)
     containers = [(pod, view.ensemble.get_log_container(pod)) for pod in pods]
     start_cursor = LogCursor(format_log_stamp(session.clock.timestamp()), 0)
-    names = {member.pod.name for member in view.members}
-    markers = [to_step_marker(time_range.run_id, step, names) for step in time_range.steps]
+    markers = _build_run_markers(time_range, view) if time_range.steps else []
 
     async with aclosing(history.read(containers, log_range, markers)) as batches:
         selected = batches if filtered_tail is None else _take_tail(batches, filtered_tail, pattern)
@@ -279,6 +278,14 @@ async def _resolve_time_range(session: Session, request: LogsRequest) -> _TimeRa
         return _TimeRange(since=format_log_stamp(parse_time(request.since, session.clock.timestamp())))
     except ValueError as error:
         raise UsageError(f"--since: {error}.") from None
+
+
+def _build_run_markers(time_range: _TimeRange, view: EnsembleView) -> list[LogLine]:
+    from zktui.maintenance.report.log_markers import drop_other_pods  # noqa: PLC0415  # Only --run has steps.
+
+    names = {member.pod.name for member in view.members}
+    steps = drop_other_pods(time_range.steps, view.ensemble.namespace, names)
+    return [to_step_marker(time_range.run_id, step, names) for step in steps]
 
 
 def _read_run_range(state_dir: Path, name: str) -> _TimeRange:

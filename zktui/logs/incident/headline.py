@@ -64,7 +64,7 @@ def _describe_absence(evidence: IncidentEvidence) -> Styled:
 def _iter_maintenance_sentences(findings: Findings) -> Iterator[str]:
     if not findings.evictions:
         return
-    nodes = summarize_names(dict.fromkeys(eviction.node for eviction in findings.evictions), 2)
+    nodes = summarize_names(dict.fromkeys(eviction.node or eviction.member for eviction in findings.evictions), 2)
     elections = findings.elections
     if elections.planned and not elections.other:
         yield f"Planned maintenance of {nodes}, with {format_count(elections.planned, 'leader election')}."

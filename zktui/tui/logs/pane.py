@@ -82,6 +82,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         Binding("W", "toggle_wrap", "Wrap", show=False),
         Binding("g", "go_to_time", "Go to time", show=False),
         Binding("P", "load_previous", "Previous logs", show=False),
+        Binding("i", "incident", "Incident", show=False),
         Binding("y", "copy", "Copy", show=False),
         Binding("w", "save", "Save", show=False),
         Binding("tab", "toggle_save_all", "Filtered/all"),
@@ -356,6 +357,9 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
 
     def action_toggle_wrap(self) -> None:
         self._log_view.toggle_wrap()
+
+    def action_incident(self) -> None:
+        self.open_incident(show_pane=lambda: None)
 
     def open_incident(self, show_pane: Callable[[], None]) -> None:
         """Open the timeline of the last hour. Choosing an event shows this pane, with the log lines of its time."""

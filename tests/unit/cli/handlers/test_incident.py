@@ -42,7 +42,7 @@ async def test_timeline_shows_log_lines_under_each_event(
     journal = FileJournal(get_journal_path(tmp_path, "20260921-140320-aaaa"))
     plan = {"run": "20260921-140320-aaaa", "who": "ann@desk/1 (x)", "nodes": ["node-3"]}
     journal.append(JournalEvent(0, TIMESTAMP - 590, "plan", "planned", data=plan))
-    journal.append(JournalEvent(0, TIMESTAMP - 582, "evict", "evicting zk-2", pod="zk-2"))
+    journal.append(JournalEvent(0, TIMESTAMP - 582, "evict", "evicting zk-2", node="node-3", pod="zk-2"))
     journal.close()
     code = await run_incident(world.make_session(tmp_path), IncidentRequest(utc=True, lines=1))
     out, err = capsys.readouterr()

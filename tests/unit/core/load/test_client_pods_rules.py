@@ -7,10 +7,13 @@ import pytest
 from tests.tables import for_each, row
 from tests.unit.core.builders import make_pod
 from zktui.core.interfaces import NoResponse, Rejection, Success
+from zktui.core.kube.objects import PodSpec
 from zktui.core.load import client_pods
 from zktui.core.load.client_pods import ClientPods, get_ip, is_loopback
+from zktui.util.structs import replace
 
 CART = make_pod("cart-7", namespace="shop")
+AGENT = make_pod("agent", node="node-7", spec=PodSpec(host_network=True))
 FINISHED = make_pod("job-1", namespace="shop", phase="Succeeded")
 
 
@@ -62,21 +65,24 @@ def test_loopback(case, expected):
 
 @for_each(
     {
-        "one pod": row(Success((CART,), 0), name="shop/cart-7"),
-        "beside a pod that had the address before": row(Success((FINISHED, CART), 0), name="shop/cart-7"),
+        "one pod": row(Success((CART,), 0), name="pod shop/cart-7"),
+        "beside a pod that had the address before": row(Success((FINISHED, CART), 0), name="pod shop/cart-7"),
         "two pods": row(Success((CART, make_pod()), 0)),
+        "a hostNetwork pod": row(Success((AGENT,), 0), name="node node-7"),
+        "two hostNetwork pods": row(Success((AGENT, replace(AGENT, name="proxy")), 0), name="node node-7"),
         "no pod": row(Success((), 0)),
         "no permission": row(Rejection(403, "Forbidden", "", 0), is_forbidden=True),
         "an error": row(Rejection(500, "InternalError", "", 0)),
         "no reply": row(NoResponse("timed out", 0)),
     },
-    name="",
+    name=None,
     is_forbidden=False,
 )
 async def test_name_of_an_address(case, name, is_forbidden):
     pods = ClientPods(Locator(case))
-    assert pods.get_name("10.0.0.7") == ""
-    assert (await pods.look_up("10.0.0.7:4000"), pods.is_forbidden) == (name, is_forbidden)
+    assert pods.get_host("10.0.0.7") is None
+    host = await pods.look_up("10.0.0.7:4000")
+    assert (host and host.label, pods.is_forbidden) == (name, is_forbidden)
 
 
 @for_each(
@@ -96,10 +102,10 @@ async def test_second_lookup(clock, address, seconds, requests):
     assert len(locator.asked) == requests
 
 
-@pytest.mark.parametrize(("seconds", "name"), [(119, "shop/cart-7"), (120, "")])
-async def test_old_name_is_dropped_at_a_later_lookup(clock, seconds, name):
+@pytest.mark.parametrize(("seconds", "is_kept"), [(119, True), (120, False)])
+async def test_old_name_is_dropped_at_a_later_lookup(clock, seconds, is_kept):
     pods = ClientPods(Locator(Success((CART,), 0)))
     await pods.look_up("10.0.0.7:4000")
     clock.now = seconds
     await pods.look_up("10.0.0.8:4000")
-    assert pods.get_name("10.0.0.7:4000") == name
+    assert (pods.get_host("10.0.0.7:4000") is not None) == is_kept

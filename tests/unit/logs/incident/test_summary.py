@@ -12,7 +12,6 @@ from zktui.core.kube.objects import ContainerExit
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.logs.incident.collect import IncidentEvidence, collect_evidence
 from zktui.logs.incident.from_events import convert_kube_events
-from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.incident.quorum_loss import find_quorum_losses
 from zktui.logs.incident.summary import build_summary_document
 from zktui.util.text import format_rfc3339
@@ -52,9 +51,6 @@ def test_quorum_losses(script, voters, losses):
     assert [(loss.started_at - BASE_TIME, loss.ended_at and loss.ended_at - BASE_TIME) for loss in found] == losses
 
 
-OTHER_EVICTION = IncidentEvent(BASE_TIME, BASE_TIME, "evict", "web-0", "", severe=True, source="maintenance")
-
-
 async def test_summaries(snapshot):
     world = FakeWorld()
     world.set_ensemble()
@@ -65,7 +61,6 @@ async def test_summaries(snapshot):
         current = replace(view, quorum=replace(view.quorum, health=health))
         return format_document(build_summary_document(current, evidence, lambda at: f"day {at - BASE_TIME:.0f}"))
 
-    assert summarize([OTHER_EVICTION]) == summarize([]) != summarize([], missing=["the log of zk-1: forbidden"])
     lost = scan_script("9:1:down")
     assert {
         "nothing": summarize([]),

@@ -112,8 +112,13 @@ class Reader:
         return SimpleNamespace(names=self._client.get_children(path))
 
 
+def to_name(data):
+    """kazoo's semaphore writes the `repr` of its name's bytes into its lock."""
+    return data.decode().removeprefix("b'").removesuffix("'")
+
+
 async def read_name(znode):
-    return znode.data.decode()
+    return to_name(znode.data)
 
 
 def list_owners(client, path):
@@ -123,7 +128,7 @@ def list_owners(client, path):
         children = client.get_children(path)
     except NoNodeError:
         return set()
-    names = {data.decode()} if stat.ephemeralOwner else set()
+    names = {to_name(data)} if stat.ephemeralOwner else set()
     return names.union(*(list_owners(client, f"{path}/{child}") for child in children))
 
 

@@ -69,9 +69,10 @@ def test_reply_that_is_cut_anywhere_gives_no_wrong_counter():
             assert work.path_writes.items() <= whole.path_writes.items()
 
 
-def test_cons_lists_sessions_only_if_it_is_complete():
+def test_cons_lists_connections_only_if_it_is_complete():
     assert cons.parse_cons(CONS) == (
         ClientConnection(0x1000A3B4C5D0001, "10.2.0.7:51234", 11, timeout=10000),
+        ClientConnection(None, "127.0.0.1:41906", 1),
         ClientConnection(2, "[fd00:0:0:0:0:0:0:7]:51", 3),
     )
     assert {cons.parse_cons(CONS[:end]) for end in range(len(CONS))} == {None}
@@ -82,6 +83,6 @@ def test_admin_server_lists_tls_clients_and_signed_session_ids():
         "connections": [{"session_id": 0, "remote_socket_address": "127.0.0.1:4"}, 7],
         "secure_connections": [{"session_id": -1, "remote_socket_address": "app/10.2.0.7:5", "packets_received": 9}],
     }
-    expected = ClientConnection(2**64 - 1, "10.2.0.7:5", 9)
-    assert cons.parse_admin_connections(json.dumps(reply).encode()) == (expected,)
+    expected = (ClientConnection(None, "127.0.0.1:4"), ClientConnection(2**64 - 1, "10.2.0.7:5", 9))
+    assert cons.parse_admin_connections(json.dumps(reply).encode()) == expected
     assert cons.parse_admin_connections(b"[") is None

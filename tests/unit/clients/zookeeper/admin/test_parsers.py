@@ -440,7 +440,7 @@ Connections Sets (1)/(1):
 
 
 def test_parse_cons_returns_session_timeouts() -> None:
-    timeouts = {hex(client.session): client.timeout for client in parse_cons(CONS)}
+    timeouts = {hex(client.session): client.timeout for client in parse_cons(CONS) if client.session}
     assert timeouts == {"0x10000a2f4b30000": 30000, "0x10000a2f4b30001": 4000}
     assert parse_cons("cons is not executed because it is not in the whitelist.\n") is None
 

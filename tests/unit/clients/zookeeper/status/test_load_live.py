@@ -136,13 +136,16 @@ async def test_figures_agree_with_the_clients(distribution, tmp_path, source, pr
             read_rate = measure_rate_before(samples, reader)
             write_rate = measure_rate_before(samples, writer)
             busiest_path = harness.history.list_paths(time.monotonic())[0]
+            reading = await meter.read(harness.history)
+            (client,) = reading.clients
             figures = {
                 "latency": (average_latency(by_interval.values()), writer.measure_milliseconds(first_start, end)),
                 "requests": (mean(load.request_rate for load in loads), read_rate + write_rate),
                 "writes": (mean(sample.write_rate for sample in samples), write_rate),
                 "path": (busiest_path.read_rate, reader.measure_rate(last_start, end)),
-                "client": ((await meter.read(harness.history)).clients[0].request_rate, reader.measure_rate(since)),
+                "client": (client.request_rate, reader.measure_rate(since) + writer.measure_rate(since)),
             }
+            assert (client.connections, reading.unlisted, reading.omitted_connections) == (2, None, 0)
 
     record_property("shown and measured", figures)
     for name, (shown, measured) in figures.items():
