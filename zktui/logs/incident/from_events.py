@@ -8,22 +8,17 @@ from collections.abc import Collection, Iterable
 from zktui.core.kube.events import ObservedEvent, decode_event
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured
+from zktui.logs.incident.lifecycles import Lifecycles
 from zktui.logs.incident.model import IncidentEvent
-from zktui.logs.incident.pod_lifecycle import PodLifecycle
 from zktui.util.text import format_age
 
 _ROUTINE_REASONS = frozenset(
     {
-        "Pulling",
-        "Pulled",
-        "Created",
-        "SuccessfulCreate",
-        "SuccessfulAttachVolume",
-        "RegisteredNode",
-        "InvalidDiskCapacity",
+        *("Pulling", "Pulled", "Created", "SuccessfulCreate", "SuccessfulAttachVolume", "RegisteredNode"),
+        *("NodeAllocatableEnforced", "DNSConfigForming", "CheckLimitsForResolvConf"),
     }
 )
-"""The Event reasons that are irrelevant to an incident. Most kubelets report the last one at their start."""
+"""The Event reasons that are irrelevant to an incident."""
 _REASON_DESCRIPTIONS = {
     "FailedScheduling": "Cannot be scheduled",
     "Evicted": "Evicted by the kubelet",
@@ -49,12 +44,12 @@ def convert_kube_events(
     names_by_kind = {"Pod": pods, "Node": nodes}
     decoded = map(decode_event, documents)
     events = [event for event in decoded if event.object_name in names_by_kind.get(event.object_kind, ())]
-    lifecycle = PodLifecycle(events, current_pods)
-    converted = (_convert_event(event, since, until, lifecycle) for event in events)
+    lifecycles = Lifecycles(events, current_pods)
+    converted = (_convert_event(event, since, until, lifecycles) for event in events)
     return [event for event in converted if event is not None]
 
 
-def _convert_event(event: ObservedEvent, since: float, until: float, lifecycle: PodLifecycle) -> IncidentEvent | None:
+def _convert_event(event: ObservedEvent, since: float, until: float, lifecycles: Lifecycles) -> IncidentEvent | None:
     """Convert the Event of a pod or a node. Return None if it is routine, or outside the period."""
     reason = event.reason
     if reason in _ROUTINE_REASONS:
@@ -74,8 +69,8 @@ def _convert_event(event: ObservedEvent, since: float, until: float, lifecycle: 
         text = f"{name}: {text}"
 
     count = event.count
-    is_first_normal = lifecycle.explains(event, first)
-    is_last_normal = lifecycle.explains(event, last)
+    is_first_normal = lifecycles.explains(event, first)
+    is_last_normal = lifecycles.explains(event, last)
     only_last_counts = first < since or (is_first_normal and not is_last_normal)
     if only_last_counts:
         if count > 1:

@@ -20,7 +20,7 @@ from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
 from zktui.util.text import parse_timestamp
 
-CHUNK_LINES = 5_000
+CHUNK_LINES = 1_000
 """The number of lines that are scanned before yielding to the event loop, which a screen may be waiting for."""
 LEVEL_TAIL_LINES = 200
 LEVEL_TIMEOUT = 2.0

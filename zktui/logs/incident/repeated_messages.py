@@ -11,6 +11,7 @@ from zktui.core.logs.events import starts_event, starts_trace
 from zktui.core.logs.excerpts import MAX_TEXT_CHARS
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LEVEL_RANKS, LogLevel, parse_log_line, strip_colors
+from zktui.core.logs.polls import is_poll
 from zktui.core.logs.quote_selection import make_quotable
 from zktui.core.zookeeper.log_quote import strip_packages
 from zktui.logs.incident.client_addresses import find_address
@@ -22,8 +23,8 @@ MAX_DISTINCT = 10_000
 """The most different messages that are counted in one log."""
 MIN_REPEATS = 2
 MIN_PLAINTEXT_REPEATS = 10
-"""Each zktui process tries plain text once on a TLS port. Newer servers do not log what was sent."""
-_VARIABLE_PATTERN = re.compile(r"/[^\s,]*|\w*\d\w*")
+"""Each zktui process tries plain text once on a TLS port. Netty does not always log what was sent."""
+_VARIABLE_PATTERN = re.compile(r"/[^\s,]*|\b[^\W\d]*+\d\w*")
 """Matches the addresses, paths, ids and numbers in which the repetitions of one message differ."""
 _ZNODE_DATA_PATTERN = re.compile(r'(mismatch on txn|Dumping request buffer)[^"]*')
 
@@ -74,7 +75,7 @@ class _Repetitions:
     @property
     def is_repeated(self) -> bool:
         """Count each member by itself, because all of them log the same at their start."""
-        needed = MIN_PLAINTEXT_REPEATS if "not an SSL/TLS record" in self.first.text else MIN_REPEATS
+        needed = MIN_PLAINTEXT_REPEATS if "NotSslRecordException" in self.first.text else MIN_REPEATS
         return max(self.counts.values()) >= needed
 
     def to_event(self) -> IncidentEvent:
@@ -103,13 +104,15 @@ class MessageCounter:
         self.by_pattern: dict[str, _Repetitions] = {}
 
     def add(self, warning: LoggedWarning) -> None:
-        if warning.is_known or is_routine(warning.text) or parse_timestamp(warning.line.stamp) is None:
+        if warning.is_known or is_poll(warning.text) or parse_timestamp(warning.line.stamp) is None:
             return
         pattern = _VARIABLE_PATTERN.sub("_", warning.text)
-        if pattern not in self.by_pattern and len(self.by_pattern) >= MAX_DISTINCT:
-            return
+        if pattern not in self.by_pattern:  # Judging each repetition would take most of the scan's time.
+            if len(self.by_pattern) >= MAX_DISTINCT or is_routine(warning.text):
+                return
+            self.by_pattern[pattern] = _Repetitions(warning)
 
-        repetitions = self.by_pattern.setdefault(pattern, _Repetitions(warning))
+        repetitions = self.by_pattern[pattern]
         repetitions.counts[warning.line.pod] += 1
         del repetitions.lines[MAX_EVIDENCE_LINES - 1 :]
         repetitions.lines.append(warning.line)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 
 from zktui.core.load.client_pods import is_loopback
-from zktui.core.logs.polls import is_poll
 from zktui.core.logs.quote_selection import OUTAGE_MESSAGES
 from zktui.logs.incident.client_addresses import find_address
 
@@ -41,12 +40,13 @@ _CLIENTS = (
     # These follow a failed authentication, which is an event of its own.
     r"(?:Closing|Maintaining) client connection d\w+ .{0,30}SASL|Failed to authenticate session",
 )
-_ROUTINE_PATTERN = re.compile("|".join((*_START, *_JOINING, *OUTAGE_MESSAGES, *_CLOSED_CONNECTIONS, *_CLIENTS)))
+_PATTERNS = tuple(map(re.compile, (*OUTAGE_MESSAGES, *_CLOSED_CONNECTIONS, *_START, *_JOINING, *_CLIENTS)))
+"""The most frequent come first."""
 
 
 def is_routine(text: str) -> bool:
     """Return whether a healthy ensemble, its probes or zktui cause a message. Its exception is on the second line."""
-    if _ROUTINE_PATTERN.search(text) is not None or is_poll(text):
+    if any(pattern.search(text) for pattern in _PATTERNS):
         return True
     # zktui tries a TLS handshake on a port that does not answer in plain text.
     return "Len error" in text and is_loopback(find_address(text) or "")

@@ -24,7 +24,8 @@ class ClientOrder(enum.Enum):
     CONNECTIONS = "conns"
 
     def get_sort_key(self, row: ClientRow) -> tuple[int, int, str]:
-        rate = int(row.request_rate)  # Clients that only ping must not change places at each reading.
+        # Clients that only ping must not change places at each reading.
+        rate = round(row.request_rate) if row.request_rate >= 1 else 0
         connections, ip = (row.connections, row.ip) if isinstance(row, ClientLoad) else (0, "")
         if self is ClientOrder.REQUESTS:
             return -rate, -connections, ip

@@ -129,6 +129,15 @@ async def test_normal_start_is_no_incident(scene):
     assert not any(event.severe for event in scene.timeline)
 
 
+@for_each({"CgroupV1": ("CgroupV1", "No incident found."), "Rebooted": ("Rebooted", "Problem: node reboot.")})
+async def test_warning_of_a_kubelet_that_starts(scene, case, expected):
+    node = {"kind": "Node", "name": scene.world.store.get_view().pods[0].node}
+    for reason, kind in (("Starting", "Normal"), (case, "Warning")):
+        stamp = format_log_stamp(BASE_TIME + 1)
+        scene.events.append({"involvedObject": node, "reason": reason, "type": kind, "lastTimestamp": stamp})
+    assert await scene.summarize() == expected
+
+
 async def test_join_that_is_retried_at_the_start_is_no_incident(scene):
     for member in range(3):
         scene.log(7, member, STARTED)

@@ -1,4 +1,4 @@
-"""Recognizes the warnings that Kubernetes reports while a pod starts or stops normally."""
+"""Recognizes the warnings that Kubernetes reports while a pod starts or stops normally, or a node starts."""
 
 from __future__ import annotations
 
@@ -10,25 +10,34 @@ from zktui.core.kube.objects import Pod
 START_SECONDS = 120.0
 """How long a pod may wait for its node and volumes, and how long its server may then take to become Ready."""
 STOP_SECONDS = 60.0
+NODE_START_SECONDS = 30.0
 ROUNDING_SECONDS = 1.0
 """Kubernetes drops the fractions of a second from these times."""
 _PENDING_REASONS = ("FailedScheduling", "FailedAttachVolume", "FailedMount")
+_NODE_FAILURES = ("Rebooted", "NodeNotReady", "SystemOOM", "OOMKilling", "EvictionThresholdMet")
 
 
-class PodLifecycle:
-    """The starts and stops of the members' containers, according to their Events and the pods that exist."""
+class Lifecycles:
+    """The starts and stops of the members' containers and nodes, according to their Events and the pods that exist."""
 
     def __init__(self, events: Sequence[ObservedEvent], pods: Iterable[Pod]) -> None:
-        self._events = [event for event in events if event.reason in ("Started", "Killing")]
+        self._events = [event for event in events if event.reason in ("Starting", "Started", "Killing")]
         self._pods = {pod.uid: pod for pod in pods}
 
     def explains(self, event: ObservedEvent, time: float) -> bool:
         """Return whether the Event's occurrence at this time is part of a normal start or stop."""
+        if event.object_kind == "Node":
+            return self._is_start_notice(event, time)
         if event.reason in _PENDING_REASONS:
             return any(time - ROUNDING_SECONDS <= start <= time + START_SECONDS for start in self._list_starts(event))
         if event.reason != "Unhealthy":
             return False
         return self._is_starting(event, time) or self._is_stopping(event, time)
+
+    def _is_start_notice(self, event: ObservedEvent, time: float) -> bool:
+        """A kubelet and the node's agents comment on their configuration when they start, such as with CgroupV1."""
+        starts = _list_times(self._list_events(event, "Starting"))
+        return event.reason not in _NODE_FAILURES and any(abs(time - start) <= NODE_START_SECONDS for start in starts)
 
     def _is_starting(self, event: ObservedEvent, time: float) -> bool:
         pod = self._pods.get(event.object_uid)
@@ -53,10 +62,12 @@ class PodLifecycle:
         return starts
 
     def _list_events(self, event: ObservedEvent, reason: str) -> list[ObservedEvent]:
-        """Return the Events with this reason that concern the same pod."""
-        pod = (event.object_name, event.object_uid)
+        """Return the Events with this reason that concern the same object."""
+        subject = (event.object_name, event.object_uid)
         return [
-            other for other in self._events if other.reason == reason and (other.object_name, other.object_uid) == pod
+            other
+            for other in self._events
+            if other.reason == reason and (other.object_name, other.object_uid) == subject
         ]
 
 
