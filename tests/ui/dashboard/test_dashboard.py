@@ -153,7 +153,7 @@ async def test_client_that_leaks_idle_connections_is_kept_and_can_be_sorted_firs
     async with harness.open(SMALL) as pilot:
         await pilot.press("H")
         await harness.run(3)
-        await harness.see(r"▼REQ/S.*\n.* 5 +1 +shop/\w+….*twk-1 ")
+        await harness.see(r"▼REQ/S.*\n.* 5 +1 +shop/inventory.*….*twk-1 ")
         await pilot.press("G")
         await harness.see(r" 0 +60 +shop/.*twk-222")
         await pilot.press("s")

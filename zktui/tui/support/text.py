@@ -52,12 +52,13 @@ def fit_to_width(text: str, width: int, align: Align = "left") -> str:
     return pad + text if align == "right" else text + pad
 
 
-def elide_middle(text: str, width: int) -> str:
-    """Shorten printable text to at most `width` cells with an ellipsis in the middle, favoring its end."""
+def elide_middle(text: str, width: int, tail_length: int | None = None) -> str:
+    """Shorten printable text to at most `width` cells with an ellipsis in the middle, by default favoring its end."""
     if measure_width(text) <= width:
         return text
 
-    tail_length = max(min(width - 2, 11), width * 2 // 3)
+    if tail_length is None:
+        tail_length = max(min(width - 2, 11), width * 2 // 3)
     tail = text[len(text) - tail_length :]
     while measure_width(tail) > width - 1:
         tail = tail[1:]

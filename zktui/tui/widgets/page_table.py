@@ -13,6 +13,8 @@ from zktui.tui.widgets.columns import Column, PlacedColumn, layout_columns
 from zktui.util.document import TableColumn
 from zktui.util.short_names import COMPACT_WIDTH, ShortNames
 
+_POD_SUFFIX_LENGTH = len("-x4k2p")
+
 
 class TableLine(Struct, frozen=True):
     """One row's cells, with the columns and content widths of its table."""
@@ -44,7 +46,8 @@ class TableLine(Struct, frozen=True):
     def _fit_cell(self, column: PlacedColumn, names: ShortNames) -> list[Span]:
         cell = self.cells[column.index]
         if self.keeps_end[column.index]:
-            cell = [Span(elide_middle(sanitize(span.text), column.width), span.tone) for span in cell]
+            tail_length = max(_POD_SUFFIX_LENGTH, column.width // 3)
+            cell = [Span(elide_middle(sanitize(span.text), column.width, tail_length), span.tone) for span in cell]
         return fit_spans(cell, column.width, names)
 
 
