@@ -48,8 +48,9 @@ def test_znodes_of_well_known_applications_are_described(path: str, value: objec
     assert describe_known_znode(path, json.dumps(value) if value is not None else "") == expected
 
 
+@pytest.mark.parametrize("lock", ["/locks", "/billing"])
 async def test_lock_names_holder_and_waiters_in_order(
-    world: FakeWorld, session: Session, monkeypatch: pytest.MonkeyPatch
+    world: FakeWorld, session: Session, monkeypatch: pytest.MonkeyPatch, lock: str
 ) -> None:
     original = world.znodes.get_stat
     sessions = {"a": 0xA, "b": 0xB, "c": 0xC}
@@ -59,12 +60,12 @@ async def test_lock_names_holder_and_waiters_in_order(
 
     monkeypatch.setattr(world.znodes, "get_stat", get_stat)
     world.client_addresses = {"zk-0": {"0xa": "10.2.0.1:7", "0xb": "10.9.9.9:7"}}
-    paths = ("/locks/a-lock-0000000003", "/locks/b-lock-0000000001=me", "/locks/c-lock-0000000002=[red]worker")
+    paths = (f"{lock}/a-lock-0000000003", f"{lock}/b-lock-0000000001=me", f"{lock}/c-lock-0000000002=[red]worker")
     async with open_znode_pane(world, session, *paths, size=(160, 20)) as (driver, pilot):
         await driver.press(pilot, "down", "right")
         assert "10.9.9.9:7; 2 waiting: [red]worker, pod default/zk-0" in driver.read_screen()
         await driver.press(pilot, "right")
-        assert driver.tree.cursor == "/locks/a-lock-0000000003"
+        assert driver.tree.cursor == f"{lock}/a-lock-0000000003"
         assert "Ephemeral: session 0xa of pod default/zk-0" in driver.read_screen()
         assert "behind 2: lock held by 10.9.9.9:7" in driver.read_screen()
 

@@ -244,6 +244,8 @@ class BrowserController:
             branch.update(BranchState.FAILED, error=error.reason)
         else:
             self._tree.set_stat(path, stat)
+            if path == self._selected and (znode := self._values.get(path)) is not None:
+                self._start_task(self._load_details(znode))  # The children may be the entries of a lock.
         self._tree.sync_with_model()
 
     async def _fill_branch(self, path: str, branch: Branch, *, unlimited: bool) -> Stat:
