@@ -25,8 +25,8 @@ RELEASE_FILES := $(addprefix dist/zktui-$(VERSION),.tar.gz -py3-none-any.whl -im
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 16
 
-demo: demo-tools $(VENV)/.run zookeeper ## start the demo cluster, and open zktui on it
-	@$(PY) -m zktui demo $(ARGS)
+demo: demo-tools $(VENV)/.run zookeeper ## open zktui on a demo cluster or, without a terminal, drain one of its nodes
+	@$(PY) -m scripts.demo $(ARGS)
 
 test-tools: need-python ## install the system packages that the tests need
 	@$(PYTHON) -m scripts.install_packages test

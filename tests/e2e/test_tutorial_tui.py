@@ -1,6 +1,6 @@
 """Runs the tutorial's maintenance chapter with key presses in the real TUI, on the real cluster.
 
-All drains use zktui's wizard with `hold` set to "leave cordoned", because the tutorial's drains leave their nodes
+All drains use zktui's wizard with `hold` set to "leave", because the tutorial's drains leave their nodes
 cordoned. kubectl is used only for the other steps: writing and reading /hello, and the final uncordon.
 """
 
@@ -64,9 +64,9 @@ def select_member_node(terminal: Terminal, member: str) -> str:
 
 
 def set_hold_to_leave_cordoned(terminal: Terminal) -> None:
-    """Change the `hold` option from "manual" to its last value, "leave cordoned"."""
+    """Change the `hold` option from "ask" to its last value, "leave"."""
     terminal.press("o")
-    terminal.wait_for_text(re.compile(r"▸ ignore-daemonsets"), "manual")
+    terminal.wait_for_text(re.compile(r"▸ ignore-daemonsets"), re.compile(r"hold +ask"))
 
     def get_selected_option() -> str:
         """Return the option under the cursor. The options list has the last cursor on the screen."""
@@ -76,10 +76,10 @@ def set_hold_to_leave_cordoned(terminal: Terminal) -> None:
         terminal.press("Down")
         wait_for("the cursor to move", lambda old=row: get_selected_option() != old, DEADLINE, 0.05)
     terminal.press("Left")
-    terminal.wait_for_text("leave cordoned")
+    terminal.wait_for_text(re.compile(r"hold +leave"))
     terminal.press("Enter")
     # This text comes from the new review, which is built from a fresh snapshot.
-    terminal.wait_for_text("Hold: leave cordoned")
+    terminal.wait_for_text("(--hold=leave)")
 
 
 def start_drain(terminal: Terminal, node: str) -> None:

@@ -78,6 +78,7 @@ GROUPS: dict[str, dict[str, str]] = {
         "maintenance/engine/node_heartbeat.py": WHOLE_MODULE,
         "maintenance/engine/node_steps.py": WHOLE_MODULE,
         "maintenance/engine/node_work.py": WHOLE_MODULE,
+        "maintenance/engine/open_question.py": WHOLE_MODULE,
         "maintenance/engine/ordinary_pods.py": WHOLE_MODULE,
         "maintenance/engine/pause.py": WHOLE_MODULE,
         "maintenance/engine/pod_list.py": WHOLE_MODULE,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from zktui.util.errors import EXIT_USAGE
@@ -17,6 +17,8 @@ Subparsers = argparse._SubParsersAction  # pyright: ignore[reportPrivateUsage]  
 PLAIN_HELP = "print plain lines without color or animation, for screen readers and slow connections"
 OUTPUT_HELP = "output format (default: text)"
 YES_HELP = "skip the confirmation prompt; safety checks still apply"
+COMMAND_SYNONYMS = {"drain": "maintain", "cordon": "maintain"}
+"""The command to suggest for each of kubectl's words."""
 
 
 class Parser(argparse.ArgumentParser):
@@ -61,8 +63,26 @@ class Parser(argparse.ArgumentParser):
         self._action_groups.sort(key=lambda group: group is self.global_options)  # after the command's own options
         return super().format_help()
 
+    def _check_value(self, action: argparse.Action, value: str) -> None:
+        """Suggest the nearest command for an unknown one. argparse would list them all, and has no public hook."""
+        commands = get_subcommands(self)
+        if isinstance(action, Subparsers) and value not in commands:
+            self.error(_describe_unknown_command(value, commands))
+        super()._check_value(action, value)
+
     def error(self, message: str) -> NoReturn:
-        self.exit(EXIT_USAGE, f"{self.prog}: {message}. See '{self.prog} --help'.\n")
+        sentence = message if message.endswith("?") else f"{message}."
+        self.exit(EXIT_USAGE, f"{self.prog}: {sentence} See '{self.prog} --help'.\n")
+
+
+def _describe_unknown_command(name: str, commands: Collection[str]) -> str:
+    from difflib import get_close_matches  # noqa: PLC0415  # only an error needs it
+
+    meanings = {command: command for command in commands}
+    meanings |= {word: command for word, command in COMMAND_SYNONYMS.items() if command in commands}
+    nearest = get_close_matches(name.lower(), meanings, n=1)
+    suggestion = f". Did you mean '{meanings[nearest[0]]}'?" if nearest else ""
+    return f"unknown command {name!r}{suggestion}"
 
 
 class _HelpFormatter(argparse.RawDescriptionHelpFormatter):

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import cast
 
 from zktui.cli import registry
-from zktui.cli.parser import build_parser, find_candidate_commands, normalize_bool_flags
+from zktui.cli.parser import build_parser, find_candidate_commands, normalize_bool_flags, normalize_help_commands
 from zktui.config.settings import (
     READ_ONLY_REASON_VARIABLE,
     Settings,
@@ -43,7 +43,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _main(argv: Sequence[str]) -> int:
     try:
-        arguments = normalize_bool_flags(argv)
+        arguments = normalize_bool_flags(normalize_help_commands(argv, _get_program_name()))
         bare = not {*arguments}.intersection(registry.list_commands())  # help, --version or an unknown command
         parser = build_parser(_get_program_name(), find_candidate_commands(arguments), bare=bare)
         args = _decode_arguments(parser.parse_args(arguments))

@@ -66,6 +66,28 @@ def normalize_bool_flags(argv: Iterable[str]) -> list[str]:
     return normalized
 
 
+def normalize_help_commands(argv: Sequence[str], prog: str = "zktui") -> Sequence[str]:
+    """Rewrite the commands `help [COMMAND]` and `version`, which kubectl has, to their flags."""
+    if "help" not in argv and "version" not in argv:
+        return argv
+
+    # Either word can also be the value of a global flag.
+    parser = Parser(prog=prog, add_help=False)
+    add_global_flags(parser, top_level=True)
+    add_debug_log_flag(parser)
+    parser.add_argument("words", nargs=argparse.REMAINDER)
+    flags, _ = parser.parse_known_args(argv)
+    match flags.words:
+        case ["version", *_]:
+            return ["--version"]
+        case ["help"] | ["help", "help" | "version", *_]:
+            return ["--help"]
+        case ["help", *topic]:
+            return [*topic, "--help"]
+        case _:
+            return argv
+
+
 def build_parser(prog: str = "zktui", only: Sequence[str] | None = None, *, bare: bool = False) -> Parser:
     """Build the parser for all commands, or `only` these. The global flags may also precede the command.
 

@@ -14,7 +14,7 @@ from textual.actions import ActionParseResult
 from textual.app import SystemCommand
 from textual.binding import Binding, BindingType
 from textual.dom import DOMNode
-from textual.notifications import SeverityLevel
+from textual.notifications import Notify, SeverityLevel
 from textual.screen import Screen
 from textual.theme import Theme
 from textual.widgets import Input
@@ -28,27 +28,30 @@ from zktui.session import Session
 from zktui.tui.ensemble.alarm import QuorumAlarm
 from zktui.tui.ensemble.top_line import TopLine
 from zktui.tui.operations.operation import OperationRun, OperationRunner
-from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice
+from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice, build_operation_question
 from zktui.tui.screens.main import CHANGING_KEYS, MAIN_VIEWS, MainScreen
 from zktui.tui.screens.too_small import TooSmallScreen, is_too_small
 from zktui.tui.support import timezone
+from zktui.tui.support.notification import SafeNotification
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.run_attention import AttentionBell
+from zktui.tui.support.stop_questions import ask_whether_to_stop
 from zktui.tui.support.terminal_diff import TerminalDiffFilter
-from zktui.tui.support.text import Span
 from zktui.tui.support.textual_internals import clear_styles_cache
-from zktui.tui.support.theme import ANSI_VARIABLES, DARK_THEME, THEMES, Tone, ensure_contrast
-from zktui.tui.widgets.command_palette import Palette, ViewCommand
+from zktui.tui.support.theme import ANSI_VARIABLES, DARK_THEME, THEMES, ensure_contrast
+from zktui.tui.widgets.command_palette import ArgumentCommand, Palette, ViewCommand
+from zktui.tui.widgets.discard_edit import HoldsEdit, confirm_discard
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyHint, build_key_hints
 from zktui.tui.widgets.ordered_keys import OrderedKeysApp, build_key_event
-from zktui.tui.widgets.page import build_row
 from zktui.tui.widgets.pane import FULL_FRAME_HEIGHT
+from zktui.tui.widgets.question import QuestionScreen
 from zktui.util.debug_log import log_notification
 from zktui.util.errors import UsageError
 from zktui.util.short_names import ShortNames
 
 if TYPE_CHECKING:
+    from zktui.maintenance.engine.runner import Engine
     from zktui.tui.maintenance.run_screen import RunScreen
 
 THEME_FILE = "theme"
@@ -101,6 +104,8 @@ class ZktuiApp(OrderedKeysApp):
         self.next_settings: Settings | None = None
         """The settings to reopen the app with, if it exits to switch to another context or namespace."""
 
+        self._open_questions = 0
+        self._quit_dialog: DOMNode | None = None
         self._alarm = QuorumAlarm(self.bell)
         self._attention_bell = AttentionBell(self.bell)
         self._main: MainScreen | None = None
@@ -183,7 +188,8 @@ class ZktuiApp(OrderedKeysApp):
         markup: bool = True,
     ) -> None:
         log_notification(severity)
-        super().notify(message, title=title, severity=severity, timeout=timeout, markup=markup)
+        duration = self.NOTIFICATION_TIMEOUT if timeout is None else timeout
+        self.post_message(Notify(SafeNotification(message, title, severity, duration, markup=markup)))
 
     def report_error(self, error: Exception) -> str:
         """Write a crash report and return a sentence with its location. See `CrashReportingApp`."""
@@ -268,23 +274,39 @@ class ZktuiApp(OrderedKeysApp):
     def action_contexts(self, asks_namespace: bool = False) -> None:
         from zktui.tui.screens.contexts import ContextsScreen  # noqa: PLC0415  # see action_help
 
-        def on_chosen(settings: Settings | None) -> None:
-            if settings is not None:
-                self.next_settings = settings
-                self.exit()
+        if self._admit_switch():
+            screen = ContextsScreen(self.session, self.context_names, asks_namespace=asks_namespace)
+            self.push_screen(screen, self._switch_to)
 
+    async def _choose_namespace(self, namespace: str | None = None) -> None:
+        from zktui.tui.screens.contexts import build_switch_settings, find_namespace_error  # noqa: PLC0415
+
+        if namespace is None:
+            await self._run_on_main_screen("app.contexts(True)")
+        elif error := find_namespace_error(namespace):
+            self.notify(error, severity="warning")
+        elif self._admit_switch():
+            self._switch_to(build_switch_settings(self.session, self.context_name, namespace))
+
+    def _admit_switch(self) -> bool:
+        """Return whether the context or the namespace can be switched now. If not, tell the user."""
         engine = self.session.engine
         has_active_run = engine is not None and not engine.run.status.has_ended
-        if self.operation_runner.active_run is not None or has_active_run:
-            message = "Cannot switch context during a run or an operation. Wait for it, or start a second zktui."
-            self.notify(message, severity="warning")
-        else:
-            self.push_screen(ContextsScreen(self.session, self.context_names, asks_namespace=asks_namespace), on_chosen)
+        if self.operation_runner.active_run is None and not has_active_run:
+            return True
+        message = "Cannot switch context during a run or an operation. Wait for it, or start a second zktui."
+        self.notify(message, severity="warning")
+        return False
+
+    def _switch_to(self, settings: Settings | None) -> None:
+        if settings is not None:
+            self.next_settings = settings
+            self.exit()
 
     def on_run_screen_resume_requested(self, event: RunScreen.ResumeRequested) -> None:
         from zktui.tui.maintenance.unfinished import UnfinishedScreen  # noqa: PLC0415  # see action_help
 
-        self.switch_screen(UnfinishedScreen(self.session, (event.run,), event.run.run_id))  # pyright: ignore[reportUnknownMemberType]
+        event.screen.replace_with(UnfinishedScreen(self.session, (event.run,), event.run.run_id))
 
     def _redraw_after_resume(self, _: object) -> None:
         self.action_redraw()
@@ -306,16 +328,34 @@ class ZktuiApp(OrderedKeysApp):
         screen_hints = build_key_hints(self.screen.active_bindings.values(), every_key=True)
         self.push_screen(HelpScreen([*screen_hints, *alias_hints]))
 
+    def count_open_questions(self, change: int) -> None:
+        """See `WaitingApp`. A run that is to be left unattended keeps waiting until zktui has detached from it."""
+        self._open_questions += change
+        is_open = self._open_questions > 0 or self.leave_unattended
+        if (engine := self.session.engine) is not None:
+            engine.set_question_open(is_open=is_open)
+        if (run := self.operation_runner.latest) is not None:
+            run.operation.is_question_open = is_open
+
     async def action_quit(self) -> None:
-        """Exit the app. If a run or an operation is in progress, first ask what to do with it."""
+        """Exit the app. If that would lose an edit, or a run or an operation is in progress, ask first."""
+        if self._quit_dialog in self.screen_stack:
+            return
+        if any(isinstance(screen, HoldsEdit) and screen.has_edit for screen in self.screen_stack):
+            self._quit_dialog = confirm_discard(self, self._quit_unless_busy, yes_label="discard and quit")
+        else:
+            self._quit_unless_busy()
+
+    def _quit_unless_busy(self) -> None:
+        engine = self.session.engine
         if self.operation_runner.active_run is not None:
             self._confirm_quit_during_operation(self.operation_runner.active_run)
-            return
-        engine = self.session.engine
-        if engine is None or engine.run.status.has_ended:
+        elif engine is not None and not engine.run.status.has_ended:
+            self._confirm_quit_during_run(engine)
+        else:
             self.exit()
-            return
 
+    def _confirm_quit_during_run(self, engine: Engine) -> None:
         def on_chosen(choice: QuitChoice | None) -> None:
             if choice == "abort":
                 engine.send_command(RunCommand(CommandKind.ABORT))
@@ -323,26 +363,23 @@ class ZktuiApp(OrderedKeysApp):
             if choice is not None:
                 self.exit()
 
-        if not isinstance(self.screen, LeaveScreen):
-            self.push_screen(LeaveScreen(engine.run), on_chosen)
+        dialog = LeaveScreen(lambda: engine.run)
+        self._quit_dialog = dialog
+        ask_whether_to_stop(self, dialog, on_chosen)
 
     def _confirm_quit_during_operation(self, run: OperationRun) -> None:
-        from zktui.tui.widgets.confirm import ConfirmScreen  # noqa: PLC0415  # see action_help
-
-        async def stop_and_quit() -> None:
+        async def quit_once_stopped() -> None:
             await self.operation_runner.stop()
-            await self.action_quit()
+            self._quit_unless_busy()
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
-                self.run_worker(stop_and_quit, name="quit")
+                run.operation.stop()
+                self.run_worker(quit_once_stopped, name="quit")
 
-        lines = [build_row("", [Span(f"{run.operation.title} is in progress.", Tone.WAITING)])]
-        lines.append(build_row("", [Span("zktui waits for the current request, starts no further step, and exits.")]))
-        if not isinstance(self.screen, ConfirmScreen):
-            self.push_screen(
-                ConfirmScreen("Stop and quit?", lines, "stop and quit", "keep running", unguarded=True), on_answered
-            )
+        dialog = QuestionScreen(build_operation_question(run), partial(build_operation_question, run))
+        self._quit_dialog = dialog
+        ask_whether_to_stop(self, dialog, on_answered)
 
     def _notify_operation_ended(self, run: OperationRun) -> None:
         from zktui.tui.operations.operation_screen import OperationScreen  # noqa: PLC0415  # see action_help
@@ -356,16 +393,22 @@ class ZktuiApp(OrderedKeysApp):
         if not isinstance(self.screen, Palette):
             self.push_screen(Palette(self.get_system_commands(self.screen)))
 
+    def search_themes(self) -> None:
+        commands = [ViewCommand(name, "", partial(setattr, self, "theme", name)) for name in self.available_themes]
+        self.push_screen(Palette(commands, "Search for themes…"))
+
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
         """Yield the palette's commands: the screen's key bindings, and the commands that have no key."""
         key_commands = self._build_key_commands(screen)
         yield from key_commands.values()
 
-        if not screen.is_modal:
+        if not screen.is_modal and not isinstance(screen, HoldsEdit):  # these commands close the screen
             for title, action in MAIN_VIEWS.items():
                 is_disabled = self.session.settings.served and action.startswith("app.contexts")
                 if title not in key_commands and not is_disabled:
                     yield ViewCommand(title, help="", callback=partial(self._run_on_main_screen, action))
+            if not self.session.settings.served:
+                yield ArgumentCommand("Namespace", "Also: ns NAME", self._choose_namespace)
             if "Maintain" not in key_commands:
                 yield SystemCommand("Maintain", help="", callback=partial(self._run_on_main_screen, "maintain"))
 
@@ -382,7 +425,7 @@ class ZktuiApp(OrderedKeysApp):
         for hint in build_key_hints(screen.active_bindings.values()):
             is_main = hint.owner == MainScreen.__name__
             is_listed = hint.show or is_main
-            if not hint.enabled or not is_listed or hint.click_key == "colon":
+            if not hint.enabled or not is_listed or hint.click_key in ("colon", "ctrl+c"):
                 continue
 
             changes_nothing = is_main and hint.click_key not in CHANGING_KEYS

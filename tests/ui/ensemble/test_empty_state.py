@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from tests.ui.fakes import FakeWorld
+from tests.ui.fakes import NOW, FakeWorld
+from tests.ui.helpers import read_screen, wait_until
+from zktui.cli.handlers.status import build_no_ensemble_error
 from zktui.config.settings import Settings
-from zktui.core.interfaces import ClusterContext
+from zktui.core.interfaces import ClusterContext, Rejection, Success
 from zktui.core.interfaces.deltas import Reset, SourceKind
+from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.alerts import API_SOURCES
 from zktui.tui.ensemble.empty_state import EmptyReason, EmptyState, find_empty_state
 from zktui.tui.support.theme import Tone
@@ -77,3 +80,25 @@ def test_no_ensemble_state_names_scope_and_gives_advice(
     state = get_empty_state(empty_world, settings)
     assert state.reason is EmptyReason.NOT_FOUND and scope in state.headline
     assert advice in " ".join(state.lines)
+
+
+@pytest.mark.parametrize("may_list", [True, False])
+async def test_ensembles_of_other_namespaces_are_listed_if_the_user_may_see_them(empty_world, tmp_path, may_list):
+    elsewhere = FakeWorld(namespace="kafka")
+    elsewhere.set_ensemble()
+    requested = []
+
+    async def list_statefulsets(namespace):
+        requested.append(namespace)
+        statefulsets = elsewhere.store.get_view().statefulsets
+        return Success(statefulsets, 0.0) if may_list else Rejection(403, "Forbidden", "forbidden", 0.0)
+
+    empty_world.store.apply(tuple(Reset(kind, (), NOW) for kind in (*API_SOURCES, SourceKind.OTHER_PODS)))
+    session = empty_world.make_session(tmp_path)
+    session.cluster.list_statefulsets = list_statefulsets
+    async with ZktuiApp(session).run_test(size=(80, 23)) as pilot:
+        await wait_until(pilot, lambda: requested)
+        await wait_until(pilot, lambda: (":ns kafka" if may_list else "--all-namespaces") in read_screen(pilot))
+
+    assert requested == [""]
+    assert ("kafka/zk" in str(await build_no_ensemble_error(session))) is may_list

@@ -67,10 +67,14 @@ class FakeEngine:
         self.probe: ProbeSummary | None = None
         self.exec_output = ExecOutput()
         self.commands: list[RunCommand] = []
+        self.is_question_open = False
         self._subscribers: set[asyncio.Event] = set()
 
     def send_command(self, command: RunCommand) -> None:
         self.commands.append(command)
+
+    def set_question_open(self, *, is_open: bool) -> None:
+        self.is_question_open = is_open
 
     def set_run(self, run: Run) -> None:
         self.run = run

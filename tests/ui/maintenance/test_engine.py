@@ -9,15 +9,14 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
 
 from tests.ui import fakes
 from tests.ui.helpers import list_notifications, read_screen
 from tests.ui.maintenance.driver import WIDE, WizardDriver
+from tests.ui.maintenance.simulated_store import sync_store
 from tests.unit.maintenance.sim.cluster import SimNode, SimPod
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.cache.store import Store
-from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
@@ -48,20 +47,7 @@ class SimulatedWizardDriver(WizardDriver):
         return self.harness.world.pods[self.harness.world.leader]
 
     def sync_store(self) -> None:
-        """Apply the simulated cluster's current state to the store, as the watches would."""
-        world, now = self.harness.world, self.harness.clock.now()
-        key, pods = world.get_ensemble().key, world.list_members()
-        reports = tuple(replace(world.get_report(pod), at=now) for pod in pods)
-        self.app.session.store.apply(
-            (
-                Reset(SourceKind.NODES, tuple(world.to_api_node(node) for node in world.nodes.values()), now),
-                Reset(SourceKind.PODS, tuple(world.to_api_pod(pod) for pod in pods), now),
-                Reset(SourceKind.STATEFULSETS, (world.get_statefulset(),), now),
-                Reset(SourceKind.BUDGETS, (world.get_budget(),), now),
-                ConfigUpdate(key, world.get_config(), "", now),
-                PollResult(key, reports, now),
-            )
-        )
+        sync_store(self.app.session.store, self.harness)
 
     async def wait_for_paint(self) -> None:
         """Wait until the engine's latest state is on the screen."""

@@ -56,7 +56,7 @@ def test_override_dialog_lists_every_failing_gate() -> None:
         run_states.make_gate(GateName.SETTLED, GateStatus.BLOCKED, "fourth", overridden=True),
     )
     pod = run_states.make_zk2_run(PodStep.GATE, gates=run_states.make_gates(*failing))
-    text = join_rows(dialogs.build_override_dialog(failing[0], pod)._lines)
+    text = join_rows(dialogs.build_override_question(failing[0], pod).lines)
     assert [gate for gate in pod.gates if gate.evidence in text] == [gate for gate in pod.gates if gate in failing]
 
 

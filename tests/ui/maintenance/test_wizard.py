@@ -209,6 +209,11 @@ async def test_override_applies_to_gate_shown_when_prompt_opened(tmp_path: Path)
         await wizard.wait_for_screen(ConfirmScreen)
         wizard.engine.set_run(run_states.make_blocked_run(GateName.BUDGET))
         await wizard.press(*"zk", "minus", "2", "enter")
+        assert "This no longer applies to zk-2." in read_screen(wizard.pilot)
+        assert wizard.engine.commands == []
+
+        wizard.engine.set_run(run_states.STATES["blocked-quorum"]())
+        await wizard.press("enter")
         await wizard.wait_for_screen(RunScreen)
         assert wizard.engine.commands == [RunCommand(CommandKind.OVERRIDE, GateName.QUORUM, "zk-2")]
 

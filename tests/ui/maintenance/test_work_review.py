@@ -67,7 +67,7 @@ async def test_review_and_confirmation_show_each_command_redacted(tmp_path):
         assert "y start" in read_screen(wizard.pilot)
         for text in (review, read_screen(wizard.pilot)):
             assert all(f"$ curl [b]https://[hidden]@bmc/node-{n}" in text for n in range(1, 5))
-            assert "Wait until rebooted" in text
+            assert "until the node is rebooted" in text
             assert "Time limit: 30m per node" in text
 
 

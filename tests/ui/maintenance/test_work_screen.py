@@ -196,7 +196,7 @@ async def test_hold_timeout_counts_down_unless_a_decision_is_due(state, time_lef
 
 def test_uncordoning_a_node_with_incomplete_work_needs_its_name():
     action = Action(ActionKind.UNCORDON, "node-3", "uncordon node-3 so that zk-0 can land there")
-    assert dialogs.build_uncordon_dialog(action, STATES["done"]()).confirmation == "node-3"
+    assert dialogs.build_uncordon_question(action, STATES["done"]()).confirmation == "node-3"
 
 
 @pytest.mark.parametrize(("line", "shown"), [("x", 200), ("x" * 1000, 20)])
@@ -271,10 +271,10 @@ async def test_answer_is_dropped_if_the_work_moved_on(tmp_path, run, key):
         await show_run(wizard, run)
         await wizard.press(key)
         await wizard.wait_for_screen(ConfirmScreen)
-        await show_run(wizard, STATES["waiting"]())
+        wizard.engine.set_run(STATES["waiting"]())
         await wizard.press("y")
         assert wizard.engine.commands == []
-        assert wizard.app.screen.view.notice
+        assert "This no longer applies to node-3." in read_screen(wizard.pilot)
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@ import pytest
 from textual import events
 from textual.app import SystemCommand
 
-from tests.ui.helpers import get_main_screen, wait_for_paint, wait_until
+from tests.ui.helpers import get_main_screen, record_exits, wait_for_paint, wait_until
 from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.pane import LogPane
 from zktui.tui.screens.help import merge_hints
@@ -45,6 +45,33 @@ async def test_words_open_their_screen(world, session, word, screen):
         await wait_for_paint(pilot)
         await type_command(pilot, word)
         await wait_until(pilot, lambda: type(pilot.app.screen).__name__ == f"{screen}Screen")
+        await pilot.press("escape")
+        assert pilot.app.screen is get_main_screen(pilot)
+
+
+@pytest.mark.sweep(keep=2)
+@pytest.mark.parametrize(
+    ("name", "target"),
+    [("kafka", ("kafka", False)), ("a_b", None), ("*", (None, True))],
+    ids=["name", "invalid", "all"],
+)
+async def test_ns_with_a_name_switches_at_once(session, monkeypatch, name, target):
+    async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
+        await wait_for_paint(pilot)
+        record_exits(pilot, monkeypatch)
+        await type_command(pilot, f"ns {name}")
+
+        settings = pilot.app.next_settings
+        assert (settings and (settings.namespace, settings.all_namespaces)) == target
+
+
+async def test_palette_survives_keys_that_arrive_before_its_list(session):
+    async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
+        await wait_for_paint(pilot)
+        await pilot.press("colon", *"zzz", "pagedown")
+        for key in ("escape", "colon", "pageup"):
+            pilot.app.post_message(events.Key(key, None))
+        await pilot.pause()
         await pilot.press("escape")
         assert pilot.app.screen is get_main_screen(pilot)
 

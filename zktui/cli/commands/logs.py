@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import re
 from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, parse_non_negative_int
@@ -14,6 +15,7 @@ HELP = "print the members' logs, merged by time"
 MORE = "Stack traces stay with their message. Lines caused by health checks are hidden by default."
 EXAMPLES = (
     "-f  # Stream the logs of all members",
+    "zk-0  # Show the log of one member",
     "--since 1h --level warn  # Show warnings and errors from the last hour",
     "--grep 'took \\d{4,}ms' -C 3  # Search, with three lines of context",
     "--run last  # Show the logs of the last maintenance run",
@@ -24,6 +26,7 @@ LEVELS = ("trace", "debug", "info", "warn", "error", "fatal")
 def add_flags(parser: Parser) -> None:
     add_global_flags(parser)
     add = parser.add_argument
+    add("pods", nargs="*", metavar="POD", help="show only these members, as with --member")
     add("-f", "--follow", action="store_true", help="stream new lines until Ctrl-C")
     add("--since", default="", metavar="TIME", help="start time, such as 10m, 14:05 or 2026-09-21T14:05:00Z")
     add(
@@ -63,7 +66,7 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
         since=args.since,
         tail=args.tail,
         previous=args.previous,
-        members=tuple(args.member),
+        members=tuple(re.sub(r"^(?:pods?|po)/", "", name) for name in (*args.pods, *args.member)),
         level=LogLevel((args.level or "").upper()),
         grep=args.grep,
         around=args.around,

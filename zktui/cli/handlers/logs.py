@@ -13,7 +13,7 @@ from msgspec import Struct
 from zktui.cli.handlers.console import handle_interrupts
 from zktui.cli.handlers.log_format import LinesFormatter, TextFormatter, build_json_formatter, should_use_color
 from zktui.cli.handlers.output import echo, warn
-from zktui.cli.handlers.select_ensemble import select_ensemble
+from zktui.cli.handlers.select_ensemble import find_ensembles, select_ensemble
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
@@ -86,7 +86,7 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
     if request.follow and (request.previous or time_range.until):
         raise UsageError("Cannot follow a previous container or a finished run.", "Remove --follow.")
 
-    view = await select_ensemble(session)
+    view = await select_ensemble(session, member=await _find_named_member(session, request.members))
     members = _select_pods(view, request.members)
     hidden = frozenset(member.pod.name for member in view.members) - {pod.name for pod in members}
     printer = _LogPrinter(view, request, pattern, hidden=hidden, until=time_range.until)
@@ -216,6 +216,14 @@ async def _follow(session: Session, view: EnsembleView, printer: _LogPrinter, cu
                         await ended.wait()
         finally:
             await feed.close()
+
+
+async def _find_named_member(session: Session, names: Sequence[str]) -> str:
+    """Return the first name that is a member's, which tells several ensembles apart, or else ""."""
+    if not names:
+        return ""
+    known = {member.pod.name for view in await find_ensembles(session) for member in view.members}
+    return next((name for name in names if name in known), "")
 
 
 def _select_pods(view: EnsembleView, names: Sequence[str]) -> list[Pod]:

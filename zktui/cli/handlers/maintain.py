@@ -96,6 +96,7 @@ async def run_maintain(session: Session, request: MaintainRequest) -> int:
 
 async def attach_to_run(engine: Engine) -> int:
     """Follow a run that the UI started to its end in a plain terminal, and return its exit code."""
+    engine.set_question_open(is_open=False)  # The UI may have closed with a dialog open.
     warn("The run continues in this terminal. Press Ctrl-C to abort it after the current request.")
     return await RunFollower(engine, jsonl=False, last_seq=len(engine.journal.events)).follow()
 

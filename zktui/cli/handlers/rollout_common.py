@@ -89,7 +89,7 @@ async def select_statefulset(session: Session, verb: str = "") -> Ensemble:
         return await read_ensemble(session, session.context.namespace, name)  # this needs no permission to list
 
     if not await find_ensembles(session):
-        raise build_no_ensemble_error(session)
+        raise await build_no_ensemble_error(session)
     ensemble = (await select_ensemble(session, prefer_statefulset=True)).ensemble
     if f"statefulset/{name}" in ensemble.owner_names:
         return await read_ensemble(session, ensemble.namespace, name)

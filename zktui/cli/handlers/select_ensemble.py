@@ -36,7 +36,7 @@ async def find_ensembles(session: Session) -> tuple[EnsembleView, ...]:
     has_two_names = settings.ensemble and settings.statefulset not in ("", settings.ensemble_name)
     if has_two_names and not named:
         if not selected:
-            error = build_no_ensemble_error(session)
+            error = await build_no_ensemble_error(session)
             if not isinstance(error, NoEnsembleError):  # a list failed, so the names may still agree
                 raise error
         raise UsageError(
@@ -57,7 +57,7 @@ async def select_ensemble(session: Session, *, member: str = "", prefer_stateful
         matches = [view for view in matches if _has_member(view, member)]
     if not matches:
         if not (found := session.store.get_view().ensembles):
-            raise build_no_ensemble_error(session)
+            raise await build_no_ensemble_error(session)
         subject = f"Member {member}" if member else f"Ensemble {settings.statefulset}"
         raise UsageError(
             sanitize(f"{subject} not found. Searched: {_format_names(found)}."),
@@ -85,7 +85,7 @@ async def require_ensembles(session: Session, *, writes: bool) -> tuple[Ensemble
         await wait_for_sync(session)  # only the servers know whether two namesakes are one ensemble
     views = session.store.rebuild_view().ensembles
     if not views:
-        raise build_no_ensemble_error(session)
+        raise await build_no_ensemble_error(session)
     if may_be_ambiguous and not _is_one_ensemble(views):
         raise build_ambiguity_error(_format_names(views))
     return views

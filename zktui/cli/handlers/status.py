@@ -14,6 +14,7 @@ from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
 from zktui.core.discovery.detect import runs_keeper
+from zktui.core.discovery.other_namespaces import MAX_LISTED, find_other_ensembles
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.inspection.client_count import recount_clients
 from zktui.core.interfaces import Success
@@ -75,7 +76,7 @@ async def run_status(session: Session, output: str = "text", *, explain: bool = 
     if not view.ensembles:
         if explanation is not None:
             _print_status(view, diagnosis, session, output, explanation)
-        raise build_no_ensemble_error(session)
+        raise await build_no_ensemble_error(session)
 
     denied = await _list_permission_errors(session, view)
     _print_status(view, diagnosis, session, output, explanation)
@@ -306,7 +307,7 @@ def is_polled(ensemble: EnsembleView) -> bool:
     return config is None or not any(resolve_voter_view(member, config).pending for member in serving)
 
 
-def build_no_ensemble_error(session: Session) -> ZktuiError:
+async def build_no_ensemble_error(session: Session) -> ZktuiError:
     """Return the error that explains why no ensemble was found: no permission, no response, or no ZooKeeper."""
     context = session.context.name
     for freshness in session.store.get_view().sources.values():
@@ -325,9 +326,18 @@ def build_no_ensemble_error(session: Session) -> ZktuiError:
     named = f' named "{name}"' if name else ""
     command = command_hints.format_zktui("status", "--explain")
     hint = f"Try --namespace or --all-namespaces. To see why a workload was not detected, run {command}"
-    return NoEnsembleError(
-        f"No ZooKeeper ensemble{named} was found in {scope} of context {context}.", _describe_keepers(session) or hint
-    )
+    message = f"No ZooKeeper ensemble{named} was found in {scope} of context {context}."
+    return NoEnsembleError(message, _describe_keepers(session) or await _describe_other_ensembles(session) or hint)
+
+
+async def _describe_other_ensembles(session: Session) -> str | None:
+    if session.settings.all_namespaces:
+        return None
+    keys = await find_other_ensembles(session.cluster, session.context.namespace)
+    if not keys:
+        return None
+    names = summarize_names((f"{key.namespace}/{key.name}" for key in keys), MAX_LISTED)
+    return sanitize(f"Other namespaces have {names}. Use --namespace, or --all-namespaces.")
 
 
 def _describe_keepers(session: Session) -> str:

@@ -11,6 +11,7 @@ from zktui.core.zookeeper.types import Ensemble, ServerMode, ServerRole
 from zktui.maintenance.engine import (
     lease_renewal,
     members_first,
+    open_question,
     ordinary_pods,
     sent_evictions,
     unknown_servers,
@@ -394,6 +395,8 @@ def _check_node_and_budget(ctx: StepContext, pod: Pod) -> Gate | None:
 
 def _evict_once_announced(ctx: StepContext, pod: PodRun) -> None:
     """Announce the server's eviction in the Lease, or send it if the snapshot was read after that."""
+    if open_question.wait_for_answer(ctx):
+        return
     if not lease_renewal.announce_intent(ctx, IntentVerb.EVICT, pod.key.uid) or not _is_snapshot_uncached(ctx):
         return
     if pod.member:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Node, Pod
-from zktui.maintenance.engine import lease_renewal
+from zktui.maintenance.engine import lease_renewal, open_question
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.gates.exec_checks import check_exec
 from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeWork
@@ -44,7 +44,7 @@ def start_command(ctx: StepContext, work: NodeWork, *, has_leases: bool) -> str:
         return blocker
 
     ctx.update_work(boot_id=node.info.boot_id)
-    if not lease_renewal.announce_intent(ctx, IntentVerb.EXEC, node.name):
+    if open_question.wait_for_answer(ctx) or not lease_renewal.announce_intent(ctx, IntentVerb.EXEC, node.name):
         return ""
     _launch_command(ctx, command, node, attempt=work.attempts + 1, tolerated=verdict.tolerated)
     return ""

@@ -196,6 +196,7 @@ def advance_give_back(ctx: StepContext, *, has_leases: bool) -> bool:
 
 def _begin_give_back(ctx: StepContext, reason: str) -> None:
     ctx.update_drain(give_back_reason=reason)
+    ctx.update_run(awaits_answer=False)
     if ctx.node.step is NodeStep.DRAINED:  # pods will return, so a resume must drain it again
         ctx.enter_node_step(NodeStep.DRAIN)
     ctx.update_node(health=None)

@@ -19,6 +19,7 @@ from zktui.maintenance.engine import (
     members_first,
     node_health,
     node_heartbeat,
+    open_question,
     ordinary_pods,
     unknown_servers,
 )
@@ -119,7 +120,9 @@ def _begin_node(ctx: StepContext) -> None:
 
 def _cordon_once_announced(ctx: StepContext, observed: Node) -> None:
     name = ctx.node.name
-    if ctx.now < ctx.state.cordon.retry_at or not lease_renewal.announce_intent(ctx, IntentVerb.CORDON, name):
+    if ctx.now < ctx.state.cordon.retry_at or open_question.wait_for_answer(ctx):
+        return
+    if not lease_renewal.announce_intent(ctx, IntentVerb.CORDON, name):
         return
 
     ctx.enter_node_step(NodeStep.CORDON)
@@ -212,6 +215,8 @@ def _wait_until_ready(ctx: StepContext, observed: Node) -> bool:
 def announce_first_eviction(ctx: StepContext) -> None:
     """Announce the first eviction in the Lease right after the cordon, so that a single snapshot can decide it."""
     node = ctx.run.node
+    if ctx.state.requests.is_question_open:
+        return
     if node is not None and node.step is NodeStep.DRAIN and ctx.state.pending_effect is None:
         evict.announce_first_eviction(ctx)
 

@@ -11,7 +11,7 @@ from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.interfaces.kube import MAX_CONCURRENT_WRITES
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import BudgetVerdict, EvictionAllowance, predict_eviction
-from zktui.maintenance.engine import lease_renewal, sent_evictions
+from zktui.maintenance.engine import lease_renewal, open_question, sent_evictions
 from zktui.maintenance.engine.finish import has_timed_out
 from zktui.maintenance.gates.no_rollout import check_node_ready
 from zktui.maintenance.gates.phrases import describe_budget
@@ -55,7 +55,7 @@ def evict_due_pods(ctx: StepContext) -> None:
         observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name) if pod.step.awaits_eviction else None
         if observed is not None and _update_node_gate(ctx, pod, observed) and _is_due(ctx, pod):
             due.append(pod)
-    if not due or not announce_evictions(ctx):
+    if not due or open_question.wait_for_answer(ctx) or not announce_evictions(ctx):
         return
 
     due.sort(key=lambda pod: pod.attempts)  # Refused pods must not crowd out the others.

@@ -62,6 +62,7 @@ from zktui.maintenance.state.effects import (
     ExecEndedInput,
     Input,
     JournalFailureInput,
+    QuestionInput,
     ReadSnapshot,
     ReplyInput,
     SetTimer,
@@ -217,6 +218,13 @@ class Engine:
         """Apply a command and update `run` before returning. If it is rejected, `run.message` gives the reason."""
         if self._started:
             self._feed(CommandInput(command))
+
+    def set_question_open(self, *, is_open: bool) -> None:
+        """Start no cordon, eviction or command while the user is being asked whether to abort, quit or skip."""
+        if not self._started:
+            self._state = replace(self._state, requests=replace(self._state.requests, is_question_open=is_open))
+        elif is_open != self._state.requests.is_question_open:
+            self._feed(QuestionInput(is_open))
 
     @asynccontextmanager
     async def subscribe(self) -> AsyncGenerator[asyncio.Event]:

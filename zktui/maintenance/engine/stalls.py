@@ -44,6 +44,8 @@ def _has_own_rules(ctx: StepContext) -> bool:
     state = ctx.state
     if ctx.run.status is RunStatus.PAUSED:
         return state.pause.has_terminal
+    if ctx.run.awaits_answer:
+        return True
     if not state.leases.acquired:
         return False
     if ctx.run.node is None or ctx.node.step is NodeStep.HOLD:

@@ -24,6 +24,7 @@ from zktui.maintenance.engine import (
     hold,
     lease_renewal,
     node_steps,
+    open_question,
     ordinary_pods,
     protection,
     remediate,
@@ -60,6 +61,7 @@ from zktui.maintenance.state.effects import (
     ExecEndedInput,
     Input,
     JournalFailureInput,
+    QuestionInput,
     ReadSnapshot,
     ReplyInput,
     SnapshotInput,
@@ -115,6 +117,8 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
             apply_command(ctx, command)
             if command.kind is CommandKind.UNCORDON:
                 _uncordon_now(ctx)
+        case QuestionInput(is_open):
+            open_question.set_question_open(ctx, is_open=is_open)
         case ExecEndedInput(result):
             exec_steps.on_command_ended(ctx, result)
         case TimerInput():
@@ -136,6 +140,7 @@ def _record_snapshot(ctx: StepContext, event: SnapshotInput) -> None:
     if not ctx.state.start.timestamp and ctx.run.started_at is not None:
         ctx.update(start=replace(ctx.state.start, timestamp=ctx.state.to_timestamp(ctx.run.started_at)))
 
+    open_question.restart_delayed_waits(ctx)
     check_data(ctx)
     track_baseline(ctx, previous)
     track_ready_periods(ctx)

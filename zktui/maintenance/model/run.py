@@ -270,6 +270,8 @@ class Run(Struct, frozen=True):
     """A description of the change that was sent and has no reply yet, or "" if there is none."""
     pausing: bool = False
     aborting: bool = False
+    awaits_answer: bool = False
+    """Whether a cordon, an eviction or the command is due, and waits because the user is asked whether to stop."""
     note: str = ""
     """The user's note for anyone who looks at this run."""
     degraded_since: float | None = None

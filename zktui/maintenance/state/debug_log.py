@@ -23,6 +23,7 @@ from zktui.maintenance.state.effects import (
     EvictPods,
     ExecEndedInput,
     Input,
+    QuestionInput,
     ReadSnapshot,
     ReplyInput,
     SetTimer,
@@ -96,6 +97,8 @@ def _describe_input(event: Input) -> str:
             return "; ".join(_describe_input(ReplyInput(eviction, reply)) for eviction, reply in replies.items())
         case CommandInput(command):
             return " ".join(filter(None, ("command", command.kind, command.gate, command.node, command.choice)))
+        case QuestionInput(is_open):
+            return "question opened" if is_open else "question closed"
         case ExecEndedInput(result):
             return f"exec {result.status}: exit code {result.exit_code}"
         case _:

@@ -155,6 +155,12 @@ class CommandInput(Struct, frozen=True):
     command: RunCommand
 
 
+class QuestionInput(Struct, frozen=True):
+    """A question about aborting, quitting or skipping has opened or closed."""
+
+    is_open: bool
+
+
 class ExecEndedInput(Struct, frozen=True):
     result: NodeCommandResult
 
@@ -175,6 +181,7 @@ Input = (
     | ReplyInput
     | EvictionRepliesInput
     | CommandInput
+    | QuestionInput
     | ExecEndedInput
     | TimerInput
     | JournalFailureInput

@@ -303,6 +303,8 @@ class UserRequests(Struct, frozen=True):
     """A node other than the current one that the user asked to uncordon."""
     extra_uncordon_confirmed: bool = False
     """Whether the user confirmed that the cordon of `extra_uncordon` is lifted even if it is someone else's."""
+    is_question_open: bool = False
+    """Whether the user is being asked whether to abort, quit or skip."""
 
 
 class ObservedState(Struct, frozen=True):
@@ -539,7 +541,7 @@ class StepContext:
         if node.since is not None and node.step is not NodeStep.PENDING:
             durations = (*durations, (node.step, self.now - node.since))
         self._replace_node(replace(node, step=step, since=self.now, durations=durations, note=note))
-        self.update_run(check_wait=None)
+        self.update_run(check_wait=None, awaits_answer=False)
         self.start_wait(WaitKey(Awaited.NODE_STEP, node.name))
 
     @takes_key_and_fields_of(PodRun)

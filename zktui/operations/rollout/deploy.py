@@ -177,6 +177,7 @@ async def execute_deploy(
     on_progress: Callable[[ProgressEvent], None],
     should_stop: Callable[[], bool],
     *,
+    should_wait: Callable[[], bool] = lambda: False,
     timeout: float = MEMBER_TIMEOUT,
     dwell: float | None = None,
     waivers: Waivers = NO_WAIVERS,
@@ -214,6 +215,7 @@ async def execute_deploy(
             dwell=dwell,
             lease=lease,
             should_stop=should_stop,
+            should_wait=should_wait,
             waivers=waivers,
         )
         applied = next((item for item in result.results if item.replaces_members), None)

@@ -109,6 +109,7 @@ class RollingUpdate:
         dwell: float | None = None,
         lease: LeaseLock | None = None,
         should_stop: Callable[[], bool] = lambda: False,
+        should_wait: Callable[[], bool] = lambda: False,
         waivers: Waivers = NO_WAIVERS,
         rollback: bool = False,
     ) -> None:
@@ -116,7 +117,8 @@ class RollingUpdate:
 
         `timeout` is the seconds allowed for each member. `dwell` is the stabilization period, for which a member must
         serve before the next is replaced. Pass `lease` if it is already held. Once `should_stop` returns True, the
-        update ends after the step in progress. `rollback` marks an update to an earlier template.
+        update ends after the step in progress. While `should_wait` does, no member is restarted, and no time counts
+        toward the timeout. `rollback` marks an update to an earlier template.
         """
         self._clients = clients
         self._on_progress = on_progress
@@ -126,6 +128,7 @@ class RollingUpdate:
         self._monitor = create_monitor(clients, ensemble)
         self._monitor.compares_data = DATA_DIFFERS not in waivers.acknowledged
         self._should_stop = should_stop
+        self._should_wait = should_wait
         self._lease = lease or create_lease_lock(clients, ensemble, self._emit)
         self._gates = MemberGates(self._monitor, self._lease, dwell=dwell, waivers=waivers, rollback=rollback)
         self._target = RolloutTarget(ensemble, clients.objects)
@@ -254,7 +257,12 @@ class RollingUpdate:
                 message = f"Timed out after {format_duration(timeout)}. {attempt.status}"
                 raise RolloutAbortedError(AbortCause.TIMEOUT, message)
 
-            if attempt.pod is None or attempt.pod.uid not in self._gates.evicted:
+            is_leaving = attempt.pod is not None and attempt.pod.uid in self._gates.evicted
+            if not is_leaving and self._should_wait():
+                await self._hold_again(attempt)
+                attempt.status = "Waiting for your answer"
+                started_at = self._clients.clock.now()
+            elif not is_leaving:
                 await self._advance(snapshot, attempt)
             self._emit(attempt.status, kind=ProgressKind.WAIT)
             await self._clients.clock.sleep(POLL_INTERVAL)

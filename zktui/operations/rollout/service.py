@@ -62,7 +62,7 @@ class RolloutOverview(Struct, frozen=True):
     revisions: Reply[tuple[Revision, ...]]
 
 
-def _never_stop() -> bool:
+def _never() -> bool:
     return False
 
 
@@ -156,8 +156,9 @@ class RolloutService:
         plan: UpdatePlan,
         confirmation: str,
         on_progress: Callable[[ProgressEvent], None],
-        should_stop: Callable[[], bool] = _never_stop,
+        should_stop: Callable[[], bool] = _never,
         *,
+        should_wait: Callable[[], bool] = _never,
         timeout: float = MEMBER_TIMEOUT,
         dwell: float | None = None,
         waivers: Waivers = NO_WAIVERS,
@@ -180,6 +181,7 @@ class RolloutService:
             timeout=timeout,
             dwell=dwell,
             should_stop=should_stop,
+            should_wait=should_wait,
             waivers=replace(waivers, overridden=plan.obstacles),
             rollback=plan.rollback,
         )
@@ -258,8 +260,9 @@ class RolloutService:
         confirmation: str,
         on_applied: Callable[[ApplyResult], object],
         on_progress: Callable[[ProgressEvent], None],
-        should_stop: Callable[[], bool] = _never_stop,
+        should_stop: Callable[[], bool] = _never,
         *,
+        should_wait: Callable[[], bool] = _never,
         timeout: float = MEMBER_TIMEOUT,
         dwell: float | None = None,
         waivers: Waivers = NO_WAIVERS,
@@ -272,7 +275,15 @@ class RolloutService:
         require_acknowledged(plan.findings, waivers.acknowledged)
         waivers = replace(waivers, overridden=plan.obstacles)
         return await deploy.execute_deploy(
-            self.clients, plan, on_applied, on_progress, should_stop, timeout=timeout, dwell=dwell, waivers=waivers
+            self.clients,
+            plan,
+            on_applied,
+            on_progress,
+            should_stop,
+            should_wait=should_wait,
+            timeout=timeout,
+            dwell=dwell,
+            waivers=waivers,
         )
 
     def _check_allowed(self, fatal_obstacle: Obstacle | None, confirmation: str, expected: str) -> None:

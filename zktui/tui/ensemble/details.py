@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Iterator
+from functools import partial
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -245,7 +246,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
-                self.run_worker(self._set_cordon(cordon), name="cordon", exclusive=True, group="cordon")
+                self.run_worker(partial(self._set_cordon, cordon), name="cordon", exclusive=True, group="cordon")
 
         get_app(self).push_screen(ConfirmScreen(f"{yes_label.capitalize()} {name}?", lines, yes_label), on_answered)
 

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import enum
+from collections.abc import Sequence
 
 from msgspec import Struct
 
 from zktui.config.settings import Settings
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, SourceState
+from zktui.core.discovery.other_namespaces import MAX_LISTED
 from zktui.core.interfaces import ClusterContext
 from zktui.core.interfaces.deltas import SourceKind
+from zktui.core.zookeeper.types import EnsembleKey
 from zktui.tui.support.theme import Tone
 
 REQUIRED_SOURCES = (SourceKind.STATEFULSETS, SourceKind.PODS, SourceKind.NODES, SourceKind.BUDGETS)
@@ -33,8 +36,10 @@ class EmptyState(Struct, frozen=True):
     tone: Tone
 
 
-def find_empty_state(view: ClusterView, context: ClusterContext, settings: Settings) -> EmptyState | None:
-    """Explain why there is no ensemble to show, or return None if there is one."""
+def find_empty_state(
+    view: ClusterView, context: ClusterContext, settings: Settings, others: Sequence[EnsembleKey] = ()
+) -> EmptyState | None:
+    """Explain why there is no ensemble to show, or return None if there is one. `others` are in other namespaces."""
     if view.ensembles:
         return None
     denied = [kind for kind in REQUIRED_SOURCES if _get_source_state(view, kind) is SourceState.DENIED]
@@ -50,7 +55,7 @@ def find_empty_state(view: ClusterView, context: ClusterContext, settings: Setti
         _get_source_state(view, SourceKind.OTHER_PODS),
     ):
         return _build_connecting_state(view, context)
-    return _build_not_found_state(context, settings)
+    return _build_not_found_state(context, settings, others)
 
 
 def _get_source_state(view: ClusterView, kind: SourceKind) -> SourceState:
@@ -106,18 +111,31 @@ def _build_connecting_state(view: ClusterView, context: ClusterContext) -> Empty
     )
 
 
-def _build_not_found_state(context: ClusterContext, settings: Settings) -> EmptyState:
+def _build_not_found_state(context: ClusterContext, settings: Settings, others: Sequence[EnsembleKey]) -> EmptyState:
     if settings.ensemble is not None:
         headline = f"No ZooKeeper ensemble named {settings.ensemble} {_describe_scope(context, settings)}."
     else:
         headline = f"No ZooKeeper ensemble found {_describe_scope(context, settings)}."
 
     lines = [
+        *_list_other_ensembles(others, can_switch=not settings.served),
         "zktui detects ZooKeeper pods by their image, command, ports and labels.",
         "A new ensemble appears here as soon as it is created.",
         "",
     ]
-    if not settings.all_namespaces:
+    if not settings.all_namespaces and not others:
         lines.append("To search all namespaces, run zktui --all-namespaces.")
     lines.append(f"To see why a workload was not detected, run {command_hints.format_zktui('status', '--explain')}")
     return EmptyState(EmptyReason.NOT_FOUND, headline=headline, lines=tuple(lines), tone=Tone.WAITING)
+
+
+def _list_other_ensembles(keys: Sequence[EnsembleKey], *, can_switch: bool) -> list[str]:
+    if not keys:
+        return []
+    lines = ["Other namespaces have ensembles:"]
+    lines += [f"  {key.namespace}/{key.name}" for key in keys[:MAX_LISTED]]
+    if len(keys) > MAX_LISTED:
+        lines.append(f"  and {len(keys) - MAX_LISTED} more")
+    if can_switch:
+        lines.append(f"To switch, type :ns {keys[0].namespace}, or :ns * for all namespaces.")
+    return [*lines, ""]

@@ -35,6 +35,7 @@ class MemberBar(Widget, can_focus=True):
     MemberBar { height: 1; display: none; background: $panel; padding: 0 1; }
     MemberBar.-open { display: block; }
     """
+    is_dialog = True
 
     class Changed(Message):
         """Posted when the set of hidden names changes."""

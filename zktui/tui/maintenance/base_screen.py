@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar, TypeVar
 
+from textual import events, on
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 from textual.content import Content
@@ -52,6 +53,7 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
         super().__init__()
         self.session = session
         self._title_spans: tuple[Span, ...] = ()
+        self._replacement: Screen[None] | None = None
 
     def compose(self) -> ComposeResult:
         with Horizontal(id="title") as title:
@@ -81,8 +83,14 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
         self.query_one("#context", Static).update(self._render_context())
 
     def replace_with(self, screen: Screen[None]) -> None:
-        """Replace this screen with another."""
-        get_app(self).switch_screen(screen)  # pyright: ignore[reportUnknownMemberType]  # Screen[Unknown]
+        """Replace this screen with another, once no dialog covers it. Textual would replace that dialog."""
+        self._replacement = screen
+        self._show_replacement()
+
+    @on(events.ScreenResume)
+    def _show_replacement(self) -> None:
+        if self._replacement is not None and self.is_active:
+            get_app(self).switch_screen(self._replacement)  # pyright: ignore[reportUnknownMemberType]  # Screen[Unknown]
 
     def set_title(self, *spans: Span) -> None:
         """Set the left part of the title line to the stages, followed by `spans`."""

@@ -18,11 +18,12 @@ from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, Run
 from zktui.maintenance.state.exec_process import KILL_DELAY
 from zktui.tui.maintenance.panels.wording import WAIT_MARK, capitalize_action, end_sentence
 from zktui.tui.support.format import STOP_MARK
+from zktui.tui.support.stop_questions import RUN_WAITS
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.page import PageRow, build_row
+from zktui.tui.widgets.question import Question
 from zktui.util.text import format_count, summarize_names
 
 
@@ -39,7 +40,7 @@ def describe_next_node(run: Run) -> str:
     return f"The run continues with {remaining[0].name}." if remaining else "This is the last node, so the run ends."
 
 
-def build_uncordon_dialog(action: Action, run: Run) -> ConfirmScreen:
+def build_uncordon_question(action: Action, run: Run) -> Question:
     """Confirm uncordoning a node other than the current one. Unless it was cordoned ahead, its name must be typed."""
     lines = [build_line(end_sentence(capitalize_action(action)), Tone.STRONG)]
     title = "Uncordon this node?"
@@ -47,14 +48,14 @@ def build_uncordon_dialog(action: Action, run: Run) -> ConfirmScreen:
         warning = "The node was left cordoned because its maintenance is incomplete. It may still go down."
     elif action.target in run.cordoned:
         lines.append(build_line("This run cordoned the node early. A member that is scheduled there must move twice."))
-        return ConfirmScreen(title, lines, "uncordon", "cancel")
+        return Question(title, lines, "uncordon")
     else:
         warning = "This run did not cordon the node. Someone may be working on it."
     lines.append(build_warning(warning))
-    return ConfirmScreen(title, lines, "uncordon", "cancel", confirmation=action.target, danger=True)
+    return Question(title, lines, "uncordon", confirmation=action.target, danger=True)
 
 
-def build_forced_uncordon_dialog(node: str, run: Run) -> ConfirmScreen:
+def build_forced_uncordon_question(node: str, run: Run) -> Question:
     """Confirm skipping the heartbeat check of the node that was held."""
     lines = [
         build_line(f"Uncordon {node} without waiting for it.", Tone.STRONG),
@@ -62,10 +63,10 @@ def build_forced_uncordon_dialog(node: str, run: Run) -> ConfirmScreen:
         build_warning("If the node is down, the next member may be scheduled there and never start."),
         build_line("Its DaemonSet and static pods are not checked either."),
     ]
-    return ConfirmScreen("Uncordon anyway?", lines, "uncordon", "cancel", confirmation=node, danger=True)
+    return Question("Uncordon anyway?", lines, "uncordon", confirmation=node, danger=True)
 
 
-def build_abort_dialog(run: Run) -> ConfirmScreen:
+def build_abort_question(run: Run) -> Question:
     lines = [build_line("No further changes are made. A request that was already sent still finishes.", Tone.STRONG)]
     if run.node is not None and run.has_running_command:
         stop = f"The command for {run.node.name} gets SIGTERM, and SIGKILL after {KILL_DELAY:.0f}s."
@@ -74,7 +75,8 @@ def build_abort_dialog(run: Run) -> ConfirmScreen:
         verb = "stay" if len(run.cordoned) > 1 else "stays"
         lines.append(build_warning(f"{summarize_names(run.cordoned)} {verb} cordoned."))
         lines.append(build_line("Press u after the abort to uncordon."))
-    return ConfirmScreen("Abort this run?", lines, "abort", "cancel", danger=True, unguarded=True)
+    lines.append(build_line(RUN_WAITS, Tone.DIM))
+    return Question("Abort this run?", lines, "abort", danger=True, unguarded=True)
 
 
 OVERRIDE_RISKS = {
@@ -88,7 +90,7 @@ OVERRIDE_RISKS = {
 """The possible consequence of overriding each gate."""
 
 
-def build_override_dialog(gate: Gate, pod: PodRun) -> ConfirmScreen:
+def build_override_question(gate: Gate, pod: PodRun) -> Question:
     """Confirm overriding one gate for one step, and list every gate that is failing. The pod's name must be typed."""
     name = pod.key.name
     others = [other for other in pod.gates if other.name is not gate.name and other.status is not GateStatus.OK]
@@ -105,7 +107,7 @@ def build_override_dialog(gate: Gate, pod: PodRun) -> ConfirmScreen:
         lines += map(_build_gate_line, sorted(others, key=lambda other: other.overridden))
 
     count = format_count(1 + len(others), "check")
-    return ConfirmScreen(f"{count} failing. Override?", lines, "override", "cancel", confirmation=name, danger=True)
+    return Question(f"{count} failing. Override?", lines, "override", confirmation=name, danger=True)
 
 
 def _build_gate_line(gate: Gate) -> PageRow:
@@ -121,7 +123,7 @@ def _build_gate_line(gate: Gate) -> PageRow:
     return build_row([Span(f"{mark} ", tone)], [Span(gate.summary), Span(suffix, tone)])
 
 
-def build_skip_dialog(run: Run, node: NodeRun) -> ConfirmScreen:
+def build_skip_question(run: Run, node: NodeRun) -> Question:
     """Confirm skipping the rest of the current node."""
     if node.cordoned_by_us or node.step is NodeStep.CORDON:
         lines = [build_line(f"Stop draining {node.name} and uncordon it.", Tone.STRONG)]
@@ -129,8 +131,11 @@ def build_skip_dialog(run: Run, node: NodeRun) -> ConfirmScreen:
             lines.append(build_line("The run still waits for evicted members to rejoin."))
     else:
         lines = [build_line(f"Leave {node.name} unchanged.", Tone.STRONG)]
+    if run.plan.options.exec is not None:
+        lines.append(build_line("Its command is not run."))
     lines.append(build_line(describe_next_node(run)))
-    return ConfirmScreen("Skip this node?", lines, "skip", "cancel", unguarded=True)
+    lines.append(build_line(RUN_WAITS, Tone.DIM))
+    return Question("Skip this node?", lines, "skip", unguarded=True)
 
 
 ACTION_RISKS = {
@@ -139,13 +144,13 @@ ACTION_RISKS = {
 }
 
 
-def build_action_dialog(action: Action) -> ConfirmScreen:
+def build_action_question(action: Action) -> Question:
     """Confirm an action that zktui can take to open a gate. Its confirmation word, if any, must be typed."""
     lines = [build_line(end_sentence(capitalize_action(action)), Tone.STRONG)]
     if risk := ACTION_RISKS.get(action.kind):
         lines.append(build_warning(risk))
-    return ConfirmScreen(
-        "Apply this fix?", lines, "apply", "cancel", confirmation=action.confirmation, danger=bool(action.confirmation)
+    return Question(
+        "Apply this fix?", lines, "apply", confirmation=action.confirmation, danger=bool(action.confirmation)
     )
 
 

@@ -17,7 +17,7 @@ from zktui.maintenance.model.options import (
     Options,
     Until,
 )
-from zktui.maintenance.planner.document.overview import format_hold
+from zktui.maintenance.planner.document.procedure import format_hold
 from zktui.tui.maintenance.work_dialogs import COMMAND_EXAMPLE
 from zktui.util.redact import redact_command
 from zktui.util.structs import replace

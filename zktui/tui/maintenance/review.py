@@ -19,7 +19,7 @@ from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import NO_HOLD, HoldKind, Options
 from zktui.maintenance.model.plan import Action, FindingLevel, Plan
-from zktui.maintenance.planner.document.details import build_details
+from zktui.maintenance.planner.document.details import build_details, build_evicted_pods_section
 from zktui.maintenance.planner.document.findings import (
     ACKNOWLEDGE_KEY,
     FIX_KEY,
@@ -42,6 +42,7 @@ from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.page import Page, PageRow, build_row, wrap_row
+from zktui.tui.widgets.question import QuestionScreen
 from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.util.document import Block, Command, Hint, Paragraph, Section, Styled, TextStyle, build_section
 from zktui.util.redact import redact_command
@@ -50,6 +51,8 @@ from zktui.util.text import format_count
 
 WORK_KEY = "x"
 COPY_KEY = "y"
+LISTED_POD_LIMITS = (110, 40, 20, 10, 5, 2)
+"""The numbers of other pods per node that are tried, until the list fits on the screen."""
 ENTER_DELAY = 0.7
 """The seconds without Enter before that key acts here. It also closes the previous screen, and may be held down."""
 
@@ -131,6 +134,8 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         else:
             subject = get_short_names(self).shorten(first, self.size.width // 3)
         self.set_title(Span(f"  {subject}", Tone.STRONG))
+        if self.plan is not None:
+            self.call_after_refresh(self.guard_callback(self._paint))
 
     def on_screen_suspend(self) -> None:
         self._enter_ready_at = math.inf
@@ -156,6 +161,8 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         self.query_one(Page).scroll_home(animate=False)
 
     def _paint(self) -> None:
+        if self.is_being_removed:
+            return
         banner = self.query_one(StatusBanner)
         page = self.query_one(Page)
         if self.plan is None:
@@ -165,10 +172,31 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
             return
 
         banner.show(plan_view.build_plan_headline(self.plan))
-        details = build_document_rows(build_details(self.plan)) if self._shows_details else []
-        page.show([*self._build_overview_rows(self.plan), build_row(), *details])
+        if self._shows_details:
+            details = build_document_rows(build_details(self.plan))
+            page.show([*self._build_overview_rows(self.plan), build_row(), *details])
+        else:
+            page.show(self._fit_overview_rows(self.plan))
 
-    def _build_overview_rows(self, plan: Plan) -> list[PageRow]:
+    def _fit_overview_rows(self, plan: Plan) -> list[PageRow]:
+        """Build the overview with as many of the other pods as fit without scrolling."""
+        height = self.query_one(Page).content_size.height
+        without_pods = self._build_overview_rows(plan)
+        if self._count_lines(without_pods) >= height:
+            return without_pods
+
+        for limit in LISTED_POD_LIMITS:
+            rows = self._build_overview_rows(plan, build_evicted_pods_section(plan, limit))
+            if self._count_lines(rows) <= height:
+                return rows
+        return without_pods
+
+    def _count_lines(self, rows: Sequence[PageRow]) -> int:
+        width = self.query_one(Page).scrollable_content_region.width
+        names = get_short_names(self)
+        return sum(len(wrap_row(row, width, names)) for row in rows)
+
+    def _build_overview_rows(self, plan: Plan, *more_sections: Section) -> list[PageRow]:
         """Build the plan's sections, below the result of the last fix and the user's note."""
         note = Paragraph(Styled(self._note, TextStyle.STRONG), Styled("Note:", TextStyle.MUTED)) if self._note else None
         result = Paragraph(self._remediation_result) if self._remediation_result is not None else None
@@ -178,7 +206,7 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         hint = None if plan.options.has_work else Hint(offer, WORK_KEY)
         overview = build_overview(plan, explain=self._shows_details, offer=hint)
 
-        document = (build_section("", result, note), *overview, self._build_command_section())
+        document = (build_section("", result, note), *overview, *more_sections, self._build_command_section())
         sections = [Section(section.title, tuple(filter(self._is_offered, section.blocks))) for section in document]
         return build_document_rows(tuple(sections))
 
@@ -237,9 +265,7 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         page = self.query_one(Page)
         top = 0
         if self._shows_details and self.plan is not None:
-            width = page.scrollable_content_region.width
-            names = get_short_names(self)
-            top = 1 + sum(len(wrap_row(row, width, names)) for row in self._build_overview_rows(self.plan))
+            top = 1 + self._count_lines(self._build_overview_rows(self.plan))
         page.scroll_to(y=top, animate=False, force=True)
 
     def action_acknowledge(self) -> None:
@@ -270,7 +296,7 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
             if confirmed:
                 self.run_worker(partial(self._run_remediation, action), name="wizard: remediate", group="remediate")
 
-        get_app(self).push_screen(dialogs.build_action_dialog(action), on_answered)
+        get_app(self).push_screen(QuestionScreen(dialogs.build_action_question(action)), on_answered)
 
     async def _run_remediation(self, action: Action) -> None:
         try:

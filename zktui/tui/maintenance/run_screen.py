@@ -23,7 +23,7 @@ from zktui.maintenance.model.run import BudgetSample, CommandKind, Run, RunComma
 from zktui.maintenance.report.archive import find_runs
 from zktui.maintenance.state.journal import Journal
 from zktui.session import Session
-from zktui.tui.maintenance import dialogs, leftovers, work_dialogs
+from zktui.tui.maintenance import leftovers, run_requests
 from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.dialogs import NoteScreen
 from zktui.tui.maintenance.key_guard import KeyGuard
@@ -39,13 +39,14 @@ from zktui.tui.maintenance.panels.run_view import (
     find_timeout_start,
     identify_step,
 )
-from zktui.tui.maintenance.panels.safety import find_gated_pod
 from zktui.tui.maintenance.run_layout import PANES, RunLayout
+from zktui.tui.maintenance.run_requests import RequestFinder
 from zktui.tui.reports.screen import RunsScreen
 from zktui.tui.support.app_access import get_app
+from zktui.tui.support.stop_questions import ask_whether_to_stop
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.confirm import ConfirmScreen
+from zktui.tui.widgets.question import Question, QuestionScreen, Withdrawal
 from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.util.structs import replace
 from zktui.util.text import format_time
@@ -118,6 +119,7 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
     class ResumeRequested(Message):
         """Asks the app to replace this screen with the one that resumes the run."""
 
+        screen: RunScreen
         run: UnfinishedRun
 
     def __init__(self, session: Session, engine: RunHandle) -> None:
@@ -313,9 +315,8 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
             self.run_worker(self._uncordon_leftovers, name="wizard: uncordon", group="uncordon")
         elif run.node is not None and run.node.is_held:
             self._send(RunCommand(CommandKind.UNCORDON, node=run.node.name))
-        elif action := self._find_offers().uncordon:
-            command = RunCommand(CommandKind.UNCORDON, confirmation=action.target, node=action.target)
-            self._confirm_and_send(dialogs.build_uncordon_dialog(action, run), command)
+        else:
+            self._confirm_and_send(run_requests.find_uncordon)
 
     async def _uncordon_leftovers(self) -> None:
         if self._is_uncordoning:
@@ -349,80 +350,52 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
             self.notify(errors, severity="error", timeout=20, markup=False)
 
     def action_remediate(self) -> None:
-        """Confirm and take the action that a blocked gate offers."""
-        if self._admit_press() and (action := self._find_offers().remediation):
-            self._confirm_and_send(
-                dialogs.build_action_dialog(action),
-                RunCommand(CommandKind.REMEDIATE, confirmation=action.confirmation, action=action),
-            )
+        if self._admit_press():
+            self._confirm_and_send(run_requests.find_remediation)
 
     def action_skip(self) -> None:
-        run = self._engine.run
-        if self._admit_press() and (node := run.node) is not None:
-            build_dialog = work_dialogs.build_skip_dialog if node.active_work is not None else dialogs.build_skip_dialog
-            self._confirm_node_command(build_dialog(run, node), RunCommand(CommandKind.SKIP))
+        if self._admit_press():
+            self._confirm_and_send(run_requests.find_skip)
 
     def action_choose(self, name: str) -> None:
-        """Confirm and apply a choice about the awaited node check, or else about the current node's work."""
-        run = self._engine.run
-        choice = WorkChoice(name)
-        if not self._admit_press():
-            return
-
-        if (wait := run.check_wait) is not None:
-            self._confirm_and_send(
-                work_dialogs.build_check_dialog(wait),
-                RunCommand(CommandKind.CHOOSE, node=wait.node, choice=choice, check=wait.check),
-            )
-        elif run.node is not None and run.node.active_work is not None:
-            self._confirm_node_command(
-                work_dialogs.build_choice_dialog(choice, run, run.node, run.node.active_work),
-                RunCommand(CommandKind.CHOOSE, node=run.node.name, choice=choice),
-            )
-
-    def _confirm_node_command(self, dialog: ConfirmScreen, command: RunCommand) -> None:
-        """Send the command if the user confirms, unless another node or attempt would give it another meaning."""
-        asked = _identify_work(self._engine.run)
-
-        def on_answered(confirmed: bool | None) -> None:
-            if confirmed and _identify_work(self._engine.run) == asked:
-                self._send(command)
-            elif confirmed:
-                self._show_notice("The run advanced while the dialog was open. Nothing was changed.")
-
-        get_app(self).push_screen(dialog, on_answered)
+        if self._admit_press():
+            self._confirm_and_send(partial(run_requests.find_choice, WorkChoice(name)))
 
     def action_abort(self) -> None:
-        self._confirm_and_send(dialogs.build_abort_dialog(self._engine.run), RunCommand(CommandKind.ABORT))
+        self._confirm_and_send(run_requests.find_abort)
 
     def action_override(self) -> None:
         """Override one gate for one step, once the pod's name is typed. The gate is fixed when the dialog opens."""
         if not self._admit_press():
             return
+        if self._engine.run.awaiting_node:
+            self._confirm_and_send(run_requests.find_forced_uncordon)
+        elif (gate := self._find_offers().gate) is not None:
+            self._confirm_and_send(partial(run_requests.find_override, gate.name))
 
-        run = self._engine.run
-        gate = self._find_offers().gate
-        pod = find_gated_pod(run)
-        if run.awaiting_node and run.node is not None:
-            name = run.node.name
-            self._confirm_and_send(
-                dialogs.build_forced_uncordon_dialog(name, run),
-                RunCommand(CommandKind.UNCORDON, confirmation=name, node=name),
-            )
-        elif gate is not None and pod is not None:
-            self._confirm_and_send(
-                dialogs.build_override_dialog(gate, pod),
-                RunCommand(CommandKind.OVERRIDE, gate=gate.name, confirmation=pod.key.name),
-            )
+    def _confirm_and_send(self, find_request: RequestFinder) -> None:
+        """Ask a question that follows the run, and send its command if the user confirms it while it applies."""
+        request = find_request(self._engine.run)
+        if request is None:
+            return
 
-    def _confirm_and_send(self, dialog: ConfirmScreen, command: RunCommand) -> None:
-        """Send the command if the user confirms. Dialog and command stay fixed, whatever the run does meanwhile."""
+        def refresh() -> Question | Withdrawal:
+            return run_requests.refresh_question(request, find_request, self._engine.run)
 
         def on_answered(confirmed: bool | None) -> None:
-            if confirmed:
-                self._send(command)
+            if not confirmed:
+                return
+            # The run can take a step between the key press and this callback.
+            if isinstance(current := refresh(), Withdrawal):
+                self._show_notice(f"{current.reason} Nothing was changed.")
+            else:
+                self._send(request.command)
 
-        get_app(self).push_screen(dialog, on_answered)
+        dialog = QuestionScreen(request.question, refresh)
+        if request.is_about_stopping:
+            ask_whether_to_stop(self, dialog, on_answered)
+        else:
+            get_app(self).push_screen(dialog, on_answered)
 
     def action_note(self) -> None:
         def on_note(text: str | None) -> None:
@@ -479,7 +452,7 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
             reason = "; ".join(map(str, service.read_failures)) or "it has been finished or discarded"
             self._show_notice(f"Cannot resume the run: {reason}. Nothing was changed.")
         elif self.is_active:
-            self.post_message(self.ResumeRequested(runs[0]))
+            self.post_message(self.ResumeRequested(self, runs[0]))
 
     async def _wait_for_journal(self) -> None:
         if (task := self.session.maintenance.task) is not None:
@@ -507,14 +480,3 @@ def _identify_followed_pod(view: RunView | None) -> Hashable:
     if move is None or move.member is None:
         return None
     return move.member.pod.uid, move.member.pod.phase
-
-
-def _identify_work(run: Run) -> Hashable:
-    """Return the current node, and the attempt and problem of any work in progress on it."""
-    node = run.node
-    if node is None:
-        return None
-    work = node.active_work
-    if work is None:
-        return node.name
-    return node.name, work.attempts, work.problem

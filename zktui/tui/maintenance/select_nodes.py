@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -211,7 +212,10 @@ class SelectNodesScreen(WizardScreen[None]):
         self._add_marks(uids, empty_error="No member is scheduled on a node.")
         if member_nodes:
             self._lookup_worker = self.run_worker(
-                self._mark_destination_nodes(member_nodes), name="wizard: needed nodes", group="needed", exclusive=True
+                partial(self._mark_destination_nodes, member_nodes),
+                name="wizard: needed nodes",
+                group="needed",
+                exclusive=True,
             )
 
     async def _mark_destination_nodes(self, member_nodes: frozenset[str]) -> None:

@@ -28,6 +28,7 @@ class DeployOperation:
 
     verb = "deploy"
     can_stop = True
+    is_question_open = False
 
     def __init__(self, service: RolloutService, spec: DeploySpec) -> None:
         self._service = service
@@ -52,6 +53,7 @@ class DeployOperation:
             on_applied=lambda applied: on_progress(ProgressEvent(clock.timestamp(), applied.summary)),
             on_progress=on_progress,
             should_stop=lambda: self._stopped,
+            should_wait=lambda: self.is_question_open,
             waivers=Waivers(acknowledged=build_deploy_preview(plan).stop_codes),
         )
         return build_deploy_result(plan, result)

@@ -25,6 +25,7 @@ class _DrillOperation:
     """The base of drill operations. A drill cannot be stopped, because it is followed until the ensemble recovers."""
 
     can_stop = False
+    is_question_open = False
 
     def __init__(self, drills: DrillService, title: str, verb: str) -> None:
         self._drills = drills

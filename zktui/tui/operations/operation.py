@@ -17,6 +17,9 @@ ProgressCallback = Callable[[ProgressEvent], None]
 class Operation(Protocol):
     """An operation that `OperationScreen` can preview and start."""
 
+    is_question_open: bool
+    """Set while the user is being asked whether to stop. An operation that can stop then restarts no member."""
+
     @property
     def title(self) -> str: ...
 

@@ -21,6 +21,7 @@ from zktui.tui.operations.operation import Operation, OperationRun, OperationRun
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.first_seen import FirstSeenTracker
 from zktui.tui.support.repaint import Painter
+from zktui.tui.support.stop_questions import OPERATION_WAITS, ask_whether_to_stop
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
@@ -29,6 +30,7 @@ from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_heading, build_row
 from zktui.tui.widgets.pane import Pane
+from zktui.tui.widgets.question import Question, QuestionScreen, Withdrawal
 from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.util.document import FAILED, Document, Paragraph, Styled, TextStyle, build_section
 from zktui.util.text import format_time, to_sentence
@@ -214,15 +216,20 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         get_app(self).push_screen(dialog, on_answered)
 
     def action_stop(self) -> None:
-        rows = [build_row("", [Span("The current request finishes. No further changes are made.")])]
+        rows = [
+            build_row("", [Span("The current request finishes. No further changes are made.")]),
+            build_row("", [Span(OPERATION_WAITS, Tone.DIM)]),
+        ]
+        question = Question("Stop this operation?", rows, "stop", "keep running", unguarded=True)
+
+        def refresh() -> Question | Withdrawal:
+            return question if self._runner.active_run is not None else Withdrawal("The operation has ended.")
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
                 self._operation.stop()
 
-        get_app(self).push_screen(
-            ConfirmScreen("Stop this operation?", rows, "stop", "keep running", unguarded=True), on_answered
-        )
+        ask_whether_to_stop(self, QuestionScreen(question, refresh), on_answered)
 
 
 def _build_status_span(result: OperationResult | None) -> Span:

@@ -34,6 +34,7 @@ class HistoryOperation:
 
     verb = ""
     can_stop = False
+    is_question_open = False
 
     def __init__(self, service: RolloutService, ensemble: Ensemble) -> None:
         self._service = service
@@ -60,6 +61,8 @@ class HistoryOperation:
 
 class UpdateOperation:
     """One update of one ensemble's members."""
+
+    is_question_open = False
 
     def __init__(
         self,
@@ -91,6 +94,7 @@ class UpdateOperation:
             confirmation,
             on_progress,
             lambda: self._stopped,
+            should_wait=lambda: self.is_question_open,
             waivers=Waivers(acknowledged=build_update_preview(plan).stop_codes),
         )
         return build_update_result(plan, result)

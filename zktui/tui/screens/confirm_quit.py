@@ -1,7 +1,8 @@
-"""The dialog that asks what to do with a maintenance run when the user quits."""
+"""The dialogs that ask what to do with a maintenance run or an operation when the user quits."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import ClassVar, Literal
 
 from textual.app import ComposeResult
@@ -13,21 +14,25 @@ from textual.widgets import Static
 
 from zktui.core.advice import command_hints
 from zktui.maintenance.model.run import Run
+from zktui.tui.operations.operation import OperationRun
 from zktui.tui.support.run_attention import describe_work
+from zktui.tui.support.stop_questions import OPERATION_WAITS, RUN_WAITS
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
+from zktui.tui.widgets.page import build_row
+from zktui.tui.widgets.question import REFRESH_INTERVAL, Question
 from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.util.text import summarize_names
 
-QuitChoice = Literal["detach", "unattended", "abort"]
+QuitChoice = Literal["detach", "unattended", "abort", "quit"]
 
 
 class LeaveScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[QuitChoice | None]):
     """A dialog that returns what to do with the run on exit, or None to stay.
 
     With `detach` the run continues in the terminal. With `unattended` it stops and can be resumed. With `abort` it
-    ends. There is no daemon, so the user must choose one of the three.
+    ends. There is no daemon, so the user must choose one of the three. `quit` is offered once the run has ended.
     """
 
     GUARDED_KEYS = frozenset("lwa")
@@ -38,6 +43,7 @@ class LeaveScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[QuitChoic
         Binding("l", "dismiss('detach')", "Detach"),
         Binding("w", "dismiss('unattended')", "Suspend and quit"),
         Binding("a", "dismiss('abort')", "Abort and quit"),
+        Binding("q", "dismiss('quit')", "Quit"),
     ]
     DEFAULT_CSS = """
     LeaveScreen { align: center middle; }
@@ -49,27 +55,71 @@ class LeaveScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[QuitChoic
     LeaveScreen Static { height: auto; }
     """
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, get_run: Callable[[], Run]) -> None:
         super().__init__()
-        self._run = run
+        self._get_run = get_run
+        self._shown_run = get_run()
+        self._state = Static(_build_state(self._shown_run))
+        self._choices = Static(_build_choices(self._shown_run), id="choices")
 
     def compose(self) -> ComposeResult:
-        run = self._run
-        state = [
-            to_content(Span(f"Maintenance in progress: {_describe_position(run)}.", Tone.WAITING)),
-            *(to_content(line) for line in _describe_leftovers(run)),
-        ]
+        with Vertical() as box:
+            box.border_title = "Quit?"
+            yield self._state
+            yield self._choices
+
+    def on_mount(self) -> None:
+        self.set_interval(REFRESH_INTERVAL, self.guard_callback(self._update_text))
+
+    def _update_text(self) -> None:
+        run = self._get_run()
+        if run is not self._shown_run:
+            self._shown_run = run
+            self._state.update(_build_state(run))
+            self._choices.update(_build_choices(run))
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        if action == "dismiss" and parameters == ("quit",):
+            return self._shown_run.status.has_ended
+        return True
+
+
+def build_operation_question(run: OperationRun) -> Question:
+    title = run.operation.title
+    if run.result is not None:
+        return Question("Quit?", [build_row("", f"{title}: {run.result.text}")], "quit", unguarded=True)
+
+    lines = [build_row("", [Span(f"{title} is in progress.", Tone.WAITING)])]
+    if run.operation.can_stop:
+        lines.append(build_row("", "zktui waits for the current request, starts no further step, and exits."))
+        lines.append(build_row("", [Span(OPERATION_WAITS, Tone.DIM)]))
+    else:
+        lines.append(build_row("", "It cannot be stopped midway, so zktui exits once it has finished."))
+    return Question("Stop and quit?", lines, "stop and quit", "keep running", unguarded=True)
+
+
+def _build_state(run: Run) -> Content:
+    if run.status.has_ended:
+        lines = [to_content(Span("The run has ended.", Tone.WAITING))]
+    else:
+        lines = [to_content(Span(f"Maintenance in progress: {_describe_position(run)}.", Tone.WAITING))]
+    lines += map(to_content, _describe_leftovers(run))
+    if not run.status.has_ended:
+        lines.append(to_content(Span(RUN_WAITS, Tone.DIM)))
+    return Content("\n").join(lines)
+
+
+def _build_choices(run: Run) -> Content:
+    if run.status.has_ended:
+        choices = [_format_choice("q", "Quit.")]
+    else:
         choices = [
             _format_choice("l", "Detach. The run continues as text in this terminal."),
             _format_choice("w", "Suspend the run after the current request. Resume with:"),
             _format_choice("", Span(command_hints.format_zktui("resume"), Tone.STRONG)),
             _format_choice("a", "Abort the run after the current request."),
-            _format_choice("esc", "Cancel."),
         ]
-        with Vertical() as box:
-            box.border_title = "Quit?"
-            yield Static(Content("\n").join(state))
-            yield Static(Content("\n").join(choices), id="choices")
+    return Content("\n").join([*choices, _format_choice("esc", "Cancel.")])
 
 
 def _format_choice(key: str, *description: Span | str) -> Content:

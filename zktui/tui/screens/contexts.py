@@ -67,7 +67,7 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
 
     def action_choose(self) -> None:
         if context := self._grid.cursor_uid:
-            self.dismiss(self._build_settings(context, namespace=""))
+            self.dismiss(build_switch_settings(self._session, context, namespace=""))
 
     def action_namespace(self) -> None:
         def on_chosen(settings: Settings | None) -> None:
@@ -81,15 +81,22 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
             )
 
     def _parse_namespace_form(self, context: str, values: FormValues) -> Settings | str:
-        if not re.fullmatch(r"\*|[a-z0-9-]{0,63}", values["namespace"]):
-            return "Invalid namespace. Use lowercase letters, digits and hyphens."
-        return self._build_settings(context, values["namespace"])
+        namespace = values["namespace"]
+        return find_namespace_error(namespace) or build_switch_settings(self._session, context, namespace)
 
-    def _build_settings(self, context: str, namespace: str) -> Settings:
-        return replace(
-            self._session.settings,
-            context=context if self._session.context.contexts else None,  # None for in-cluster credentials
-            namespace=None if namespace in ("", ALL_NAMESPACES) else namespace,
-            all_namespaces=namespace == ALL_NAMESPACES,
-            ensemble=None,
-        )
+
+def find_namespace_error(namespace: str) -> str | None:
+    if re.fullmatch(r"\*|[a-z0-9-]{0,63}", namespace):
+        return None
+    return "Invalid namespace. Use lowercase letters, digits and hyphens."
+
+
+def build_switch_settings(session: Session, context: str, namespace: str) -> Settings:
+    """Return the settings for another context and namespace. An empty namespace is the context's default."""
+    return replace(
+        session.settings,
+        context=context if session.context.contexts else None,  # None for in-cluster credentials
+        namespace=None if namespace in ("", ALL_NAMESPACES) else namespace,
+        all_namespaces=namespace == ALL_NAMESPACES,
+        ensemble=None,
+    )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -35,7 +36,10 @@ def build_fault_row(choice: FaultChoice) -> TableRow:
 
 
 class FaultMenuScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[None]):
-    """A menu that stays open so that several faults can be injected. It shows each result and the active faults."""
+    """A menu that stays open so that several faults can be injected. It shows each result and the active faults.
+
+    It takes the lower part of the screen, so that the effect on the members and the alerts stays in view.
+    """
 
     GUARDED_KEYS = frozenset({"enter"})
     ERROR_SUBJECT = "This menu"
@@ -45,8 +49,8 @@ class FaultMenuScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[None]
         Binding("enter", "choose", "Apply"),
     ]
     DEFAULT_CSS = """
-    FaultMenuScreen { align: center middle; }
-    FaultMenuScreen > #dialog { width: 96%; max-width: 120; height: 80%; border: heavy $primary; }
+    FaultMenuScreen { align: center bottom; background: transparent; }
+    FaultMenuScreen > #dialog { height: 40%; min-height: 8; background: $surface; border: heavy $primary; }
     """
 
     def __init__(self, injector: FaultInjector) -> None:
@@ -100,7 +104,7 @@ class FaultMenuScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[None]
         event.stop()
         choice = self._choices.get(event.uid)
         if choice is not None:
-            self.run_worker(self._inject_fault(choice), name="break", exclusive=True)
+            self.run_worker(partial(self._inject_fault, choice), name="break", exclusive=True)
 
     async def _inject_fault(self, choice: FaultChoice) -> None:
         try:

@@ -18,6 +18,7 @@ from textual.widgets import Static
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
+from zktui.core.discovery.other_namespaces import find_other_ensembles
 from zktui.core.health.model import Health
 from zktui.core.health.monitor import HealthMonitor
 from zktui.core.interfaces import FaultInjector
@@ -35,7 +36,7 @@ from zktui.tui.ensemble.alerts import (
     describe_znodes_stale_since,
 )
 from zktui.tui.ensemble.banner import Banner
-from zktui.tui.ensemble.empty_state import EmptyState, find_empty_state
+from zktui.tui.ensemble.empty_state import EmptyReason, EmptyState, find_empty_state
 from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.ensemble.nodes import NodesPane
 from zktui.tui.logs.backfill_export import RunRequested
@@ -75,7 +76,6 @@ MAIN_VIEWS = {
     "Problems": "problems",
     "PDB details": "budget",
     "Context, namespace": "app.contexts",
-    "Namespace": "app.contexts(True)",
 }
 """The actions that the palette offers on every screen, by their titles."""
 CHANGING_KEYS = ("m", "exclamation_mark")
@@ -161,6 +161,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._painter = painter
         self._selected_key: EnsembleKey | None = None
         self._empty_state: EmptyState | None = None
+        self._other_ensembles: tuple[EnsembleKey, ...] = ()
         self._active_pane = "ensemble"
         self._pane_before_checks = "ensemble"
         self._run_scanner = RunScanner(session)
@@ -275,7 +276,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         with self.catch_errors("paint the banner"):
             self._paint_banner(view, ensemble)
         self._start_due_scan(view)
-        self._show_empty_state(find_empty_state(view, session.context, session.settings))
+        self._show_empty_state(find_empty_state(view, session.context, session.settings, self._other_ensembles))
 
         # Each pane has its own boundary, so that the others keep updating if one fails.
         with self._ensemble_pane.catch_errors("show"):
@@ -332,6 +333,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def _show_empty_state(self, state: EmptyState | None) -> None:
         if state == self._empty_state:
             return
+        if _is_not_found(state) and not _is_not_found(self._empty_state) and not self._session.settings.all_namespaces:
+            self.run_worker(self._find_other_ensembles, name="main: other namespaces", group="others", exclusive=True)
         self._empty_state = state
         self.set_class(state is not None, "-empty")
         self.refresh_bindings()
@@ -345,6 +348,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self._empty_state_text.update(Content("\n").join(lines))
         elif self.focused is None:
             self._ensemble_pane.grid.focus()
+
+    async def _find_other_ensembles(self) -> None:
+        self._other_ensembles = await find_other_ensembles(self._session.cluster, self._session.context.namespace)
+        self._paint(self._painter.view)
 
     def _fit_top_row(self, view: ClusterView) -> None:
         """Size the upper panes to their rows, up to a third of the screen. As a tab, the nodes get the spare lines."""
@@ -649,3 +656,7 @@ def _is_polled(ensemble: EnsembleView) -> bool:
     """Return whether every running member has responded or has a known error."""
     reports = (member.report for member in ensemble.members if member.pod.phase == "Running")
     return all(report.mode is not ServerMode.UNKNOWN or report.error for report in reports)
+
+
+def _is_not_found(state: EmptyState | None) -> bool:
+    return state is not None and state.reason is EmptyReason.NOT_FOUND

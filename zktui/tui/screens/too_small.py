@@ -32,6 +32,7 @@ class TooSmallScreen(ErrorBoundaryMixin, ModalScreen[None]):
     """
 
     ERROR_SUBJECT = "This screen"
+    is_dialog = False
     BINDINGS: ClassVar[list[BindingType]] = [Binding("q", "app.quit", "Quit")]
     DEFAULT_CSS = """
     TooSmallScreen { background: $background; padding: 1 2; }

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from typing import NamedTuple, Protocol, cast
+from typing import Any, NamedTuple, Protocol, cast
 
 from rich.console import Console, RenderableType
 from textual import events
@@ -21,10 +21,13 @@ from textual.content import Content
 from textual.geometry import Region
 from textual.message import Message
 from textual.message_pump import MessagePump
+from textual.messages import Prune
 from textual.screen import Screen
 from textual.strip import Strip
-from textual.widget import Widget
+from textual.widget import AwaitMount, Widget
 from textual.widgets import Input
+
+from zktui.tui.support.app_access import get_app
 
 
 class PlacedStrip(NamedTuple):
@@ -121,9 +124,17 @@ class HookedApp(App[None]):
 
     output_filter: OutputFilter | None = None
 
+    @property
+    def is_exiting(self) -> bool:
+        """Whether `exit` has been called. The public `is_running` stays true until the queued messages are handled."""
+        return self._exit
+
     def hides_background_screens(self) -> bool:
         """Return True to treat every screen below the top one as invisible."""
         return False
+
+    def prepare_screen(self, screen: Screen[Any]) -> None:
+        """Adapt a screen that is about to be shown."""
 
     def intercept_error(self, error: Exception) -> bool:  # noqa: ARG002  # for subclasses
         """Return True to keep the app running after an unhandled error. Otherwise it exits through `panic()`."""
@@ -139,6 +150,12 @@ class HookedApp(App[None]):
         The public `simulate_key` only queues the key, and `active_bindings` omits the fallbacks for a skipped action.
         """
         return await super()._check_bindings(key)
+
+    # Both `push_screen` and `switch_screen` pass through here, and the public signal comes only after them.
+    def _get_screen(self, screen: Screen[Any] | str) -> tuple[Screen[Any], AwaitMount]:
+        found = cast("tuple[Screen[Any], AwaitMount]", super()._get_screen(screen))  # pyright: ignore[reportUnknownMemberType]
+        self.prepare_screen(found[0])
+        return found
 
     # `post_display_hook` runs only after the update has been written.
     def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:
@@ -170,7 +187,13 @@ class HookedApp(App[None]):
 
 
 class HookedMessagePump(MessagePump):
-    """A mixin with a public hook around the handling of each message."""
+    """A mixin with a public hook around the handling of each message.
+
+    Once a widget is being removed or the app is exiting, Textual mounts no children but still sends Mount. Such a
+    widget handles nothing but its removal, because its handlers would look for those children.
+    """
+
+    _lacks_children = False
 
     def dispatch_context(self, message: Message) -> AbstractContextManager[None]:  # noqa: ARG002  # for subclasses
         """Return the context manager in which the message's handlers run."""
@@ -178,6 +201,10 @@ class HookedMessagePump(MessagePump):
 
     # The public `on_event` sees only events, not other messages or `call_next` callbacks.
     async def _dispatch_message(self, message: Message) -> None:
+        if isinstance(message, events.Mount):
+            self._lacks_children = self._pruning or self._closing or get_app(self)._exit
+        if self._lacks_children and not isinstance(message, Prune | events.Unmount):
+            return
         with self.dispatch_context(message):
             await super()._dispatch_message(message)
 

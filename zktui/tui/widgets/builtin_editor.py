@@ -10,6 +10,7 @@ from textual.screen import ModalScreen
 from textual.widgets import TextArea
 
 from zktui.tui.support.app_access import compose_top_line
+from zktui.tui.widgets.discard_edit import confirm_discard
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import Pane
@@ -30,16 +31,25 @@ class EditorScreen(ErrorBoundaryMixin, ModalScreen[str]):
         super().__init__()
         self._text = text
         self._subject = name
+        self._area = TextArea(text, compact=True)
+        self._unedited = self._area.text  # The editor makes line endings uniform.
+
+    @property
+    def has_edit(self) -> bool:
+        return self._area.text != self._unedited
 
     def compose(self) -> ComposeResult:
-        pane = Pane(TextArea(self._text, compact=True))
+        pane = Pane(self._area)
         pane.set_title_spans(f"Edit {self._subject}")
         yield from compose_top_line(self)
         yield pane
         yield KeyBar()
 
     def action_done(self) -> None:
-        self.dismiss(self.query_one(TextArea).text)
+        self.dismiss(self._area.text)
 
     def action_discard(self) -> None:
-        self.dismiss(self._text)
+        if self.has_edit:
+            confirm_discard(self, lambda: self.dismiss(self._text))
+        else:
+            self.dismiss(self._text)

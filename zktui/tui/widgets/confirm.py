@@ -84,7 +84,7 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
         super().__init__(classes="danger" if danger else None)
         self._title = title
         self._lines = lines
-        self._yes_label = yes_label
+        self._yes_label: str | None = yes_label
         self._no_label = no_label
         self.confirmation = confirmation
         self._unguarded = unguarded
@@ -118,6 +118,16 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
         self._lay_out()
 
     def on_resize(self) -> None:
+        self._lay_out()
+
+    def update_content(self, title: str, lines: Sequence[PageRow], yes_label: str | None) -> None:
+        """Replace the text. Without `yes_label`, the dialog can only be closed."""
+        has_same_lines = len(lines) == len(self._lines) and all(map(PageRow.is_same, lines, self._lines))
+        if has_same_lines and (title, yes_label) == (self._title, self._yes_label):
+            return
+        self._title = title
+        self._lines = lines
+        self._yes_label = yes_label
         self._lay_out()
 
     def _lay_out(self) -> None:
@@ -164,11 +174,14 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
         rows: list[PageRow] = []
         if self._context_name:
             rows.append(build_row(Span("Context: ", Tone.DIM), Span(self._context_name, Tone.STRONG)))
-        if self.confirmation:
+        if self.confirmation and self._yes_label is not None:
             rows.append(build_row(["Type ", Span(self.confirmation, Tone.KEY), " to confirm:"]))
         return rows
 
     def _build_hints(self, *, scrollable: bool) -> list[Span]:
+        if self._yes_label is None:
+            return [Span("esc ", Tone.KEY), Span("close")]
+
         yes_key = "enter" if self.confirmation else "y"
         no_key = "esc" if self.confirmation else "n"
         enabled = not self.confirmation or self.query_one(Input).value.strip() == self.confirmation
@@ -190,10 +203,14 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
         self._update_hints()
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
-        if event.value.strip() != self.confirmation:
+        if event.value.strip() == self.confirmation:
+            self.confirm()
+        elif self._yes_label is not None:
             error = Span("✗ The text does not match.   ", Tone.BLOCKED)
             self.query_one("#keys", Static).update(to_content(error, Span("esc ", Tone.KEY), self._no_label))
-        elif self.is_active:
+
+    def confirm(self) -> None:
+        if self._yes_label is not None and self.is_active:
             self.dismiss(True)
 
     def action_scroll_body(self, step: int) -> None:
@@ -204,7 +221,7 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
 
     def action_yes(self) -> None:
         if not self.confirmation:
-            self.dismiss(True)
+            self.confirm()
 
     def action_no(self) -> None:
         self.dismiss(False)

@@ -150,6 +150,8 @@ class ErrorBoundaryMixin(HookedMessagePump):
             notices[0].update(text)
             return
 
+        if not self.is_attached:
+            return
         notice = ErrorNotice(text)
         if isinstance(self, Screen):  # the key bar is already docked at the bottom
             key_bar = next((child for child in self.children if isinstance(child, KeyBar)), None)

@@ -11,19 +11,22 @@ from functools import cached_property
 
 from textual import events
 from textual.binding import Binding
+from textual.errors import NoWidget
 from textual.widgets import Input
 
 from zktui.tui.support.clipboard import copy_to_desktop
-from zktui.tui.support.textual_internals import HookedApp, type_into
+from zktui.tui.support.textual_internals import type_into
+from zktui.tui.widgets.ctrl_c import resolve_ctrl_c
 from zktui.tui.widgets.form import OneLineInput
 from zktui.tui.widgets.line_view import LineView
+from zktui.tui.widgets.screen_stack import SafeDismissalApp
 from zktui.tui.widgets.type_ahead import KeyRepeatTracker, TypeAheadGuardMixin
 
 INPUT_APPLY_TIMEOUT = 1.0
 """The longest time in seconds that the next key waits until the text of a closed input has been applied."""
 
 
-class OrderedKeysApp(HookedApp):
+class OrderedKeysApp(SafeDismissalApp):
     """An app that applies key aliases and runs key bindings in typing order.
 
     Textual sends a key to the focused widget, and runs its binding only when the key bubbles back. In a burst of
@@ -54,13 +57,30 @@ class OrderedKeysApp(HookedApp):
             return pressed_at <= screen.painted_at and pressed_at != math.inf
         return False
 
+    def _has_no_target(self, event: events.Event) -> bool:
+        """Return whether the input comes after the exit, or points at a widget that is removed but still displayed."""
+        if self.is_exiting:
+            return isinstance(event, events.InputEvent | events.Paste)
+        if isinstance(event, events.MouseDown | events.MouseMove) and not event.is_forwarded:
+            with suppress(NoWidget):
+                widget, _ = self.screen.get_widget_at(event.x, event.y)
+                return not widget.is_attached
+        return False
+
     def simulate_key(self, key: str) -> None:
         """Press a key for a click or a palette command. It never counts as typed ahead."""
         self.post_message(build_key_event(key, key, math.inf))
 
     async def on_event(self, event: events.Event) -> None:
+        if self._has_no_target(event):
+            return
         if self.aliases and isinstance(event, events.Key) and not event.is_forwarded:
             event = self._resolve_alias(event)
+        if isinstance(event, events.Key) and event.key == "ctrl+c" and not event.is_forwarded:
+            key = resolve_ctrl_c(self)
+            if key is None:
+                return
+            event = build_key_event(key, key, event.time)
         if isinstance(event, events.Key) and self._is_for_previous_screen(event):
             return
         if isinstance(event, events.Paste) and isinstance(self.focused, OneLineInput):

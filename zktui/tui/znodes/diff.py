@@ -15,6 +15,7 @@ from textual.screen import Screen
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
+from zktui.tui.widgets.discard_edit import confirm_discard
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.pane import Pane
@@ -43,8 +44,10 @@ class DiffScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[DiffAnswer | N
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("y", "answer('write')", "Write"),
         Binding("e,E", "answer('edit')", "Edit again", key_display="e"),
-        Binding("escape", "dismiss(None)", "Discard"),
+        Binding("escape", "discard", "Discard"),
     ]
+    is_dialog = True
+    has_edit = True
 
     def __init__(self, title: Sequence[Span | str], diff: Sequence[Span], warning: str = "") -> None:
         super().__init__()
@@ -64,6 +67,9 @@ class DiffScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[DiffAnswer | N
 
     def action_answer(self, answer: DiffAnswer) -> None:
         self.dismiss(answer)
+
+    def action_discard(self) -> None:
+        confirm_discard(self, self.dismiss)
 
 
 async def show_diff(page: Page, lines: Sequence[Span]) -> None:

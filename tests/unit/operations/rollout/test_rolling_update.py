@@ -211,6 +211,23 @@ async def test_stop_leaves_remaining_members_held() -> None:
     assert sim.annotations == {HELD_ANNOTATION: "0"}
 
 
+async def test_no_member_is_restarted_while_the_user_is_asked_whether_to_stop():
+    sim = RolloutSimulator()
+    answered_at = sim.time + 600  # ten times the timeout
+    restarts_while_asking = set()
+
+    def is_asking():
+        is_open = bool(sim.recreated) and sim.time < answered_at
+        if is_open:
+            restarts_while_asking.update(sim.recreated)
+        return is_open
+
+    result, _ = await run_rollout(sim, should_wait=is_asking)
+
+    assert restarts_while_asking == {"zk-2"}
+    assert result.replaced == ("zk-2", "zk-1", "zk-0")
+
+
 async def test_rollout_stops_when_someone_else_sets_partition() -> None:
     sim = RolloutSimulator()
 

@@ -26,6 +26,7 @@ from zktui.util.document import (
     Document,
     Fields,
     Paragraph,
+    Section,
     Styled,
     Table,
     TableColumn,
@@ -194,3 +195,13 @@ def _describe_other_pods(node: NodePlan) -> Iterator[Block]:
         if other.action is DrainAction.SKIP and not notes:
             notes = [f"Pod {name} stays on the node."]
         yield from (Paragraph(note, BULLET) for note in notes)
+
+
+def build_evicted_pods_section(plan: Plan, limit: int) -> Section:
+    """Name up to `limit` of the pods that each node's drain evicts besides the members."""
+    rows: list[tuple[str, Text]] = []
+    for node in plan.nodes:
+        evicted = [other.pod for other in node.others if other.action is DrainAction.EVICT]
+        if evicted:
+            rows.append((node.name, summarize_names((f"{pod.namespace}/{pod.name}" for pod in evicted), limit)))
+    return build_section("Other pods to evict", Fields(tuple(rows)) if rows else None)

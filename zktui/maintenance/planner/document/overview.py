@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zktui.core.advice import command_hints
-from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Options
+from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import FindingLevel, Plan, RemedyKind
 from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
 from zktui.maintenance.planner.document.details import build_details
 from zktui.maintenance.planner.document.findings import build_finding_blocks, get_remedy, list_findings
 from zktui.maintenance.planner.document.order_table import build_order_table
+from zktui.maintenance.planner.document.procedure import describe_procedure
 from zktui.maintenance.planner.document.verdict import build_verdict, describe_cost
-from zktui.maintenance.planner.document.work import build_work_blocks, describe_node_checks
 from zktui.maintenance.planner.preflight import PROTECTION_CODE
 from zktui.maintenance.state.journal_metadata import format_option_flags, options_to_json
 from zktui.util.document import (
@@ -27,20 +27,20 @@ from zktui.util.document import (
     TextStyle,
     build_section,
 )
-from zktui.util.text import format_duration, to_sentence
+from zktui.util.text import to_sentence
 
 DETAILS_KEY = "v"
 OPTIONS_KEY = "o"
-MAX_COMMANDS = 4
-_DESCRIBED_OPTIONS = ("hold", "timeout", "grace_period", "acknowledged", "exec", "until", "hold_timeout", "no_wait_for")
+_DESCRIBED_OPTIONS = ("hold", "acknowledged", "exec", "until", "hold_timeout", "no_wait_for")
 """The options that are described in words or beside their findings, rather than as flags."""
 
 
 def build_plan_document(plan: Plan, *, explain: bool = False) -> Document:
     """Build the whole document. `explain` lists all nodes and repeated findings, and adds the simulation."""
-    *overview, options = build_overview(plan, explain=explain)
+    *overview, _ = build_overview(plan, explain=explain)
     summary = Paragraph(Styled(build_verdict(plan).summary, TextStyle.STRONG))
-    verdict = build_section("", summary, Paragraph(describe_cost(plan)), options.blocks)  # saves two lines
+    options = _describe_options(plan.options, label="Options: ")  # Here they take two lines less than as a section.
+    verdict = build_section("", summary, Paragraph(describe_cost(plan)), options)
     details = build_details(plan) if explain else ()
     return (verdict, *overview, *details)
 
@@ -59,21 +59,14 @@ def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None) -> D
     if plan.steps and not explain:
         unfold = Hint("show the simulation and all details", DETAILS_KEY, "--explain")
 
-    names = [node.name for node in plan.nodes]
-    work = build_work_blocks(plan.options, names, limit=None if explain else MAX_COMMANDS)
-    work_title = "After each drain"
-    if plan.options.exec is not None:
-        work_title += " (the command runs on this machine)"
-
-    checks = describe_node_checks(plan)
     return (
         _build_problems("Blockers", plan, FindingLevel.STOP, explain=explain),
         _build_problems("Warnings", plan, FindingLevel.WARN, explain=explain),
         build_section("Drain order", build_order_table(plan, complete=explain), _describe_order(plan), unfold, offer),
-        build_section(work_title, work, checks if plan.options.has_work else None),
+        build_section("What will happen", describe_procedure(plan, explain=explain)),
         build_section("Client impact", _describe_clients(plan)),
         build_section("Notes", build_finding_blocks(plan, notes, complete=explain)),
-        build_section("Options", _describe_options(plan.options), None if plan.options.has_work else checks),
+        build_section("Options", _describe_options(plan.options)),
     )
 
 
@@ -103,27 +96,8 @@ def _describe_clients(plan: Plan) -> Iterator[Block]:
             yield Command(command_hints.format_zktui("check", "process-failure", namespace=namespace), indent=1)
 
 
-def format_hold(hold: Hold) -> str:
-    match hold.kind:
-        case HoldKind.ASK:
-            return "manual"
-        case HoldKind.SECONDS:
-            return format_duration(hold.seconds) if hold.seconds else "none"
-        case HoldKind.LEAVE:
-            return "leave cordoned"
-
-
-def _describe_options(options: Options) -> Paragraph | None:
-    """List the hold and the options that differ from their defaults, unless they are described elsewhere."""
+def _describe_options(options: Options, label: str = "") -> Paragraph | None:
+    """List the options that differ from their defaults, unless they are described elsewhere."""
     values = {name: value for name, value in options_to_json(options).items() if name not in _DESCRIBED_OPTIONS}
-    parts: list[str] = []
-    if options.timeout:
-        parts.append(f"Timeout: {format_duration(options.timeout)}")
-    if options.grace_period is not None:
-        parts.append(f"Grace period: {format_duration(options.grace_period)}")
-    if options.has_work and options.hold == NO_HOLD and not parts and not values:
-        return None
-
-    text = " · ".join((f"Hold: {format_hold(options.hold)}", *parts))
-    flags = "".join(f" · {flag}" for flag in format_option_flags(values))
-    return Paragraph((text, Styled(flags, TextStyle.WARNING)))
+    flags = format_option_flags(values)
+    return Paragraph((label, Styled(" ".join(flags), TextStyle.WARNING))) if flags else None

@@ -1,11 +1,10 @@
-"""Describes --exec and --until: the command for each node, the condition to wait for, and the node checks."""
+"""Describes --exec and --until: the command for each node, and the condition to wait for."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from zktui.maintenance.model.options import NodeCheck, Options, Until
-from zktui.maintenance.model.plan import Plan
+from zktui.maintenance.model.options import Options, Until
 from zktui.util.document import Command, Paragraph, Styled, TextStyle
 from zktui.util.redact import redact_command
 from zktui.util.text import format_age, format_count
@@ -30,23 +29,12 @@ def build_work_blocks(options: Options, nodes: Sequence[str], limit: int | None)
 
 def _describe_wait(options: Options, *, with_condition: bool) -> str:
     if options.until is None:
-        wait = "zktui will not wait for a reboot."
+        wait = "zktui does not wait for a reboot."
     elif with_condition:
-        wait = f"Wait until {options.until}: {_CONDITIONS[options.until]}."
+        wait = f"zktui waits until the node is {options.until}: {_CONDITIONS[options.until]}."
     else:
-        wait = f"Wait until {options.until}."
+        wait = f"zktui waits until the node is {options.until}."
 
     if options.hold_timeout:
         return f"{wait} Time limit: {format_age(options.hold_timeout)} per node."
     return f"{wait} No time limit."
-
-
-def describe_node_checks(plan: Plan) -> Iterator[Paragraph]:
-    """Yield one line on the node checks that apply, and on those that are turned off."""
-    off = [check for check in NodeCheck if check in plan.options.no_wait_for]
-    if plan.node_checks or off:
-        names = ", ".join(plan.node_checks) or "none"
-        off_note = f" Turned off: {', '.join(off)}." if off else ""
-        yield Paragraph((f"Node checks: {names}.", Styled(off_note, TextStyle.WARNING)))
-    if NodeCheck.CAPACITY in plan.node_checks and len(plan.nodes) > 1:
-        yield Paragraph("Each deleted node needs a new one. To move to an existing pool, add --no-wait-for capacity.")

@@ -111,7 +111,7 @@ def _is_message_useful(view: RunView, state: NodeState) -> bool:
     run = view.run
     if not run.message or run.message == view.notice:
         return False
-    if run.status is RunStatus.PAUSED or run.pausing or run.aborting:
+    if run.status is RunStatus.PAUSED or run.pausing or run.aborting or run.awaits_answer:
         return False
 
     since = state.node.since

@@ -13,7 +13,7 @@ from zktui.maintenance.model.node_work import NodeWork, WaitKind, WorkOutcome
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.ensemble.alarm import has_unplanned_loss
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, list_moves
-from zktui.tui.maintenance.panels.wording import describe_wait, end_sentence
+from zktui.tui.maintenance.panels.wording import WAIT_MARK, describe_wait, end_sentence
 from zktui.util.structs import replace
 from zktui.util.text import format_count, join_names, summarize_names
 
@@ -108,6 +108,8 @@ def build_run_headline(
         return Headline(Severity.WAITING, "‖", "PAUSED", end_sentence(run.reason) or "Press space to resume.")
     if run.pausing:
         return Headline(Severity.WAITING, "‖", "PAUSING", "Waiting for the last request to finish.")
+    if run.awaits_answer:
+        return Headline(Severity.WAITING, WAIT_MARK, "WAITING", "The run is waiting for your answer.")
 
     headline = _build_step_headline(run, facts.moves)
     is_degraded = health is QuorumHealth.UNKNOWN or any(move.is_missing for move in facts.moves)

@@ -1,0 +1,78 @@
+"""Says in plain sentences what a run does with each node, and when it waits for the user."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, NodeCheck, Options
+from zktui.maintenance.model.plan import Plan
+from zktui.maintenance.planner.document.work import build_work_blocks
+from zktui.util.document import Block, Paragraph, Styled, TextStyle
+from zktui.util.text import format_duration, join_names
+
+MAX_COMMANDS = 4
+_AWAITED = {
+    NodeCheck.CONTROL_PLANE: "a healthy control plane",
+    NodeCheck.VOLUMES: "the node's volumes to detach",
+    NodeCheck.AGENTS: "the node's DaemonSet pods to be Ready",
+    NodeCheck.CAPACITY: "a new node",
+    NodeCheck.WORKLOADS: "the evicted workloads to recover",
+}
+
+
+def describe_procedure(plan: Plan, *, explain: bool) -> Iterator[Block]:
+    options = plan.options
+    if not plan.nodes:
+        return
+
+    yield Paragraph(_describe_drain(plan))
+    if options.exec is not None:
+        yield Paragraph("It then runs your command on this machine, and waits for you if that fails:")
+    names = [node.name for node in plan.nodes]
+    yield from build_work_blocks(options, names, limit=None if explain else MAX_COMMANDS)
+    yield Paragraph(_describe_hold(options, node_count=len(names)))
+    yield from _describe_node_checks(plan)
+
+
+def format_hold(hold: Hold) -> str:
+    """Return the hold as --hold accepts it."""
+    if hold.kind is not HoldKind.SECONDS:
+        return hold.kind.value
+    return format_duration(hold.seconds).replace(" ", "") if hold.seconds else "0"
+
+
+def _describe_drain(plan: Plan) -> str:
+    if len(plan.nodes) == 1:
+        drain = "zktui cordons the node and evicts its pods."
+    else:
+        drain = "zktui cordons one node at a time and evicts its pods."
+
+    if not any(node.members for node in plan.nodes):
+        return drain
+    if plan.options.accept_outage:
+        return f"{drain} It evicts a member even if the ensemble cannot keep quorum without it."
+    return f"{drain} It evicts a member only while the others keep quorum, and otherwise waits."
+
+
+def _describe_hold(options: Options, *, node_count: int) -> str:
+    hold = options.hold
+    flag = f"--hold={format_hold(hold)}"
+    if hold == NO_HOLD:
+        return f"It then uncordons the node, without waiting for you ({flag})."
+    if hold.kind is HoldKind.SECONDS:
+        return f"It then keeps the node cordoned for a fixed time ({flag}), and uncordons it without asking."
+    if hold.kind is HoldKind.ASK:
+        return f"It then waits for you: the node stays cordoned until you release it ({flag})."
+    if node_count == 1:
+        return f"It then ends, and leaves the node cordoned ({flag})."
+    return f"It waits for you to release each node but the last, which it leaves cordoned ({flag})."
+
+
+def _describe_node_checks(plan: Plan) -> Iterator[Paragraph]:
+    if plan.node_checks:
+        awaited = [f"{_AWAITED[check]} ({check})" for check in plan.node_checks]
+        yield Paragraph(f"It also waits for {join_names(awaited)}.")
+    if off := [f"--no-wait-for {check}" for check in NodeCheck if check in plan.options.no_wait_for]:
+        yield Paragraph(Styled(f"Turned off: {' '.join(off)}", TextStyle.WARNING))
+    if NodeCheck.CAPACITY in plan.node_checks and len(plan.nodes) > 1:
+        yield Paragraph("Each deleted node needs a new one. To move to an existing pool, add --no-wait-for capacity.")
