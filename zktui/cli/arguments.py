@@ -66,7 +66,7 @@ class Parser(argparse.ArgumentParser):
     def _check_value(self, action: argparse.Action, value: str) -> None:
         """Suggest the nearest command for an unknown one. argparse would list them all, and has no public hook."""
         commands = get_subcommands(self)
-        if isinstance(action, Subparsers) and value not in commands:
+        if action.nargs == argparse.PARSER and value not in commands:
             self.error(_describe_unknown_command(value, commands))
         super()._check_value(action, value)
 

@@ -77,6 +77,7 @@ class ZktuiApp(OrderedKeysApp):
         Binding("question_mark", "help", "Help"),
         Binding("ctrl+l", "redraw", "Redraw", show=False),
         Binding("q", "quit", "Quit"),
+        Binding("ctrl+c", "quit", "Quit", show=False),  # for the help; `resolve_ctrl_c` handles the key
     ]
 
     def __init__(

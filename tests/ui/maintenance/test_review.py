@@ -211,6 +211,17 @@ async def test_start_error_is_shown_in_review(tmp_path: Path) -> None:
         assert wizard.app.screen.query_one(StatusBanner).headline.message == "Another run is under way. Wait for it."
 
 
+async def test_review_lists_the_other_pods_only_where_there_is_room(tmp_path):
+    async with start_wizard(tmp_path, size=(160, 45)) as wizard:
+        await wizard.press("enter")
+        await wizard.wait_until(lambda: "Other pods to evict" in read_screen(wizard.pilot))
+        assert "Press y to copy it" in read_screen(wizard.pilot)
+
+        await wizard.pilot.resize_terminal(80, 23)
+        await wizard.wait_until(lambda: "Other pods to evict" not in wizard.read_page("plan"))
+        assert "It then waits for you" in wizard.read_page("plan")
+
+
 @pytest.mark.slow
 async def test_note_from_review_is_kept_and_passed_to_run(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:

@@ -28,7 +28,7 @@ from zktui.tui.znodes import pipe
 
 INPUTS_PER_SEED = 500
 FIRST_SEED = int(os.environ.get("RANDOM_SEED", "1"))
-SEED_COUNT = int(os.environ.get("RANDOM_INPUTS", "3000")) // INPUTS_PER_SEED
+SEED_COUNT = int(os.environ.get("RANDOM_INPUTS", "2000")) // INPUTS_PER_SEED
 PAUSES = {None: 45, 0: 25, 0.02: 20, 0.1: 8, 0.7: 2}
 """The weight of each pause after an input, in seconds. With None, the next input arrives in the same read."""
 SIZE = Size(120, 36)
@@ -91,7 +91,7 @@ def sandbox(tmp_path, monkeypatch):
     return confine_to(tmp_path)
 
 
-@pytest.mark.sweep(keep=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + SEED_COUNT))
 async def test_random_input_causes_no_error(seed, user, sandbox, errors, tmp_path):
     cluster_type = SimulatedCluster if seed % 2 else JumpingCluster

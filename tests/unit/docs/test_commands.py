@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.docs.pages import PAGES, ROOT, get_name, list_code_blocks, list_code_spans
-from zktui.cli.parser import build_parser, normalize_bool_flags
+from zktui.cli.parser import build_parser, normalize_bool_flags, normalize_help_commands
 
 MAKE_TARGETS = set(re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text("utf-8"), re.MULTILINE))
 PLACEHOLDER_VALUES = {"DURATION": "1m", "N": "3", "SECONDS": "3", "VOTERS": "1", "PORT": "2181", "COMMAND": "status"}
@@ -56,6 +56,7 @@ def find_errors(script: str, *, is_complete: bool = True) -> Iterator[str]:
 
 def _find_zktui_errors(arguments: list[str], *, is_complete: bool) -> Iterator[str]:
     arguments = normalize_bool_flags(PLACEHOLDER_VALUES.get(argument, argument) for argument in arguments)
+    arguments = normalize_help_commands(arguments)
     try:
         with redirect_stderr(StringIO()) as stderr, redirect_stdout(StringIO()):
             get_parser().parse_args(arguments)

@@ -18,6 +18,7 @@ from textual._compositor import ChopsUpdate, Compositor, CompositorUpdate, Layou
 from textual._styles_cache import StylesCache
 from textual.app import App
 from textual.content import Content
+from textual.dom import DOMNode
 from textual.geometry import Region
 from textual.message import Message
 from textual.message_pump import MessagePump
@@ -189,11 +190,12 @@ class HookedApp(App[None]):
 class HookedMessagePump(MessagePump):
     """A mixin with a public hook around the handling of each message.
 
-    Once a widget is being removed or the app is exiting, Textual mounts no children but still sends Mount. Such a
-    widget handles nothing but its removal, because its handlers would look for those children.
+    A widget that is being removed handles nothing but its removal, because its handlers would look for its children.
+    Textual still delivers the queued messages. It even sends Mount, although it mounts no children by then, nor once
+    the app is exiting.
     """
 
-    _lacks_children = False
+    _is_leaving = False
 
     def dispatch_context(self, message: Message) -> AbstractContextManager[None]:  # noqa: ARG002  # for subclasses
         """Return the context manager in which the message's handlers run."""
@@ -201,9 +203,11 @@ class HookedMessagePump(MessagePump):
 
     # The public `on_event` sees only events, not other messages or `call_next` callbacks.
     async def _dispatch_message(self, message: Message) -> None:
-        if isinstance(message, events.Mount):
-            self._lacks_children = self._pruning or self._closing or get_app(self)._exit
-        if self._lacks_children and not isinstance(message, Prune | events.Unmount):
+        if isinstance(message, Prune):
+            self._is_leaving = True
+        elif isinstance(message, events.Mount) and isinstance(self, DOMNode):
+            self._is_leaving = self._pruning or self._closing or get_app(self)._exit
+        if self._is_leaving and not isinstance(message, Prune | events.Unmount):
             return
         with self.dispatch_context(message):
             await super()._dispatch_message(message)

@@ -184,8 +184,8 @@ def test_every_changed_option_is_shown():
     plan = make_drain_plan(make_world(), ("node-4",))
 
     def get_flags(options):
-        (row,) = (row for row in format_rows(replace(plan, options=options)) if row.startswith("Hold:"))
-        return set(re.findall(r"--\S+", row))
+        rows = [row for row in format_rows(replace(plan, options=options)) if row.startswith("Options:")]
+        return set(re.findall(r"--\S+", " ".join(rows)))
 
     assert get_flags(options) == {
         "--force",

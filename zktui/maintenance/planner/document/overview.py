@@ -11,7 +11,7 @@ from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
 from zktui.maintenance.planner.document.details import build_details
 from zktui.maintenance.planner.document.findings import build_finding_blocks, get_remedy, list_findings
 from zktui.maintenance.planner.document.order_table import build_order_table
-from zktui.maintenance.planner.document.procedure import describe_procedure
+from zktui.maintenance.planner.document.procedure import build_brief_procedure, describe_procedure
 from zktui.maintenance.planner.document.verdict import build_verdict, describe_cost
 from zktui.maintenance.planner.preflight import PROTECTION_CODE
 from zktui.maintenance.state.journal_metadata import format_option_flags, options_to_json
@@ -37,7 +37,7 @@ _DESCRIBED_OPTIONS = ("hold", "acknowledged", "exec", "until", "hold_timeout", "
 
 def build_plan_document(plan: Plan, *, explain: bool = False) -> Document:
     """Build the whole document. `explain` lists all nodes and repeated findings, and adds the simulation."""
-    *overview, _ = build_overview(plan, explain=explain)
+    *overview, _ = build_overview(plan, explain=explain, brief=plan.options.has_work and not explain)
     summary = Paragraph(Styled(build_verdict(plan).summary, TextStyle.STRONG))
     options = _describe_options(plan.options, label="Options: ")  # Here they take two lines less than as a section.
     verdict = build_section("", summary, Paragraph(describe_cost(plan)), options)
@@ -45,7 +45,7 @@ def build_plan_document(plan: Plan, *, explain: bool = False) -> Document:
     return (verdict, *overview, *details)
 
 
-def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None) -> Document:
+def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None, brief: bool = False) -> Document:
     """Build the sections between the verdict and the details. `offer` is a further hint below the table.
 
     What would read the same for every cluster is left to `explain`.
@@ -59,11 +59,15 @@ def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None) -> D
     if plan.steps and not explain:
         unfold = Hint("show the simulation and all details", DETAILS_KEY, "--explain")
 
+    if brief:
+        procedure = build_brief_procedure(plan)
+    else:
+        procedure = build_section("What will happen", describe_procedure(plan, explain=explain))
     return (
         _build_problems("Blockers", plan, FindingLevel.STOP, explain=explain),
         _build_problems("Warnings", plan, FindingLevel.WARN, explain=explain),
         build_section("Drain order", build_order_table(plan, complete=explain), _describe_order(plan), unfold, offer),
-        build_section("What will happen", describe_procedure(plan, explain=explain)),
+        procedure,
         build_section("Client impact", _describe_clients(plan)),
         build_section("Notes", build_finding_blocks(plan, notes, complete=explain)),
         build_section("Options", _describe_options(plan.options)),

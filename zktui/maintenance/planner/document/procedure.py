@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, NodeCheck, Options
+from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, NodeCheck, Options, Until
 from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.planner.document.work import build_work_blocks
-from zktui.util.document import Block, Paragraph, Styled, TextStyle
+from zktui.util.document import Block, Paragraph, Section, Styled, TextStyle, build_section
 from zktui.util.text import format_duration, join_names
 
 MAX_COMMANDS = 4
 _AWAITED = {
-    NodeCheck.CONTROL_PLANE: "a healthy control plane",
-    NodeCheck.VOLUMES: "the node's volumes to detach",
-    NodeCheck.AGENTS: "the node's DaemonSet pods to be Ready",
-    NodeCheck.CAPACITY: "a new node",
-    NodeCheck.WORKLOADS: "the evicted workloads to recover",
+    NodeCheck.CONTROL_PLANE: "the other control-plane nodes",
+    NodeCheck.VOLUMES: "volumes to detach",
+    NodeCheck.AGENTS: "agents (DaemonSet pods) to be Ready",
+    NodeCheck.CAPACITY: "new capacity",
+    NodeCheck.WORKLOADS: "workloads to recover",
 }
+"""What each node check waits for, with the name that --no-wait-for accepts."""
 
 
 def describe_procedure(plan: Plan, *, explain: bool) -> Iterator[Block]:
@@ -30,8 +31,25 @@ def describe_procedure(plan: Plan, *, explain: bool) -> Iterator[Block]:
         yield Paragraph("It then runs your command on this machine, and waits for you if that fails:")
     names = [node.name for node in plan.nodes]
     yield from build_work_blocks(options, names, limit=None if explain else MAX_COMMANDS)
-    yield Paragraph(_describe_hold(options, node_count=len(names)))
-    yield from _describe_node_checks(plan)
+
+    ending = _describe_hold(options, node_count=len(names))
+    if plan.node_checks:
+        ending += f" It also waits for {join_names(_AWAITED[check] for check in plan.node_checks)}."
+    yield Paragraph(ending)
+    yield from _advise_on_node_checks(plan)
+
+
+def build_brief_procedure(plan: Plan) -> Section:
+    """Describe a run with --exec or --until in few lines, so that its printed plan fits a small terminal."""
+    options = plan.options
+    title = "After each drain"
+    if options.exec is not None:
+        title += " (the command runs on this machine)"
+
+    work = build_work_blocks(options, [node.name for node in plan.nodes], limit=MAX_COMMANDS)
+    hold = Paragraph(_describe_hold(options, node_count=len(plan.nodes))) if options.hold != NO_HOLD else None
+    checks = Paragraph(f"It also waits for {join_names(plan.node_checks)}.") if plan.node_checks else None
+    return build_section(title, work, hold, checks, _advise_on_node_checks(plan))
 
 
 def format_hold(hold: Hold) -> str:
@@ -57,8 +75,10 @@ def _describe_drain(plan: Plan) -> str:
 def _describe_hold(options: Options, *, node_count: int) -> str:
     hold = options.hold
     flag = f"--hold={format_hold(hold)}"
+    if hold == NO_HOLD and options.until is Until.REPLACED:
+        return f"It then goes on without asking ({flag})."
     if hold == NO_HOLD:
-        return f"It then uncordons the node, without waiting for you ({flag})."
+        return f"It then uncordons the node without asking ({flag})."
     if hold.kind is HoldKind.SECONDS:
         return f"It then keeps the node cordoned for a fixed time ({flag}), and uncordons it without asking."
     if hold.kind is HoldKind.ASK:
@@ -68,11 +88,8 @@ def _describe_hold(options: Options, *, node_count: int) -> str:
     return f"It waits for you to release each node but the last, which it leaves cordoned ({flag})."
 
 
-def _describe_node_checks(plan: Plan) -> Iterator[Paragraph]:
-    if plan.node_checks:
-        awaited = [f"{_AWAITED[check]} ({check})" for check in plan.node_checks]
-        yield Paragraph(f"It also waits for {join_names(awaited)}.")
-    if off := [f"--no-wait-for {check}" for check in NodeCheck if check in plan.options.no_wait_for]:
-        yield Paragraph(Styled(f"Turned off: {' '.join(off)}", TextStyle.WARNING))
+def _advise_on_node_checks(plan: Plan) -> Iterator[Paragraph]:
+    if off := [check for check in NodeCheck if check in plan.options.no_wait_for]:
+        yield Paragraph(Styled(f"It does not wait for {join_names(off, conjunction='or')}.", TextStyle.WARNING))
     if NodeCheck.CAPACITY in plan.node_checks and len(plan.nodes) > 1:
         yield Paragraph("Each deleted node needs a new one. To move to an existing pool, add --no-wait-for capacity.")
