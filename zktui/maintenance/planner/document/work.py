@@ -29,7 +29,7 @@ def build_work_blocks(options: Options, nodes: Sequence[str], limit: int | None)
 
 def _describe_wait(options: Options, *, with_condition: bool) -> str:
     if options.until is None:
-        wait = "zktui does not wait for a reboot."
+        wait = "zktui will not wait for a reboot."
     elif with_condition:
         wait = f"zktui waits until the node is {options.until}: {_CONDITIONS[options.until]}."
     else:
