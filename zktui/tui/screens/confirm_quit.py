@@ -127,13 +127,15 @@ def _format_choice(key: str, *description: Span | str) -> Content:
 
 
 def _describe_position(run: Run) -> str:
+    from zktui.tui.maintenance.panels.node_state import PHASES  # noqa: PLC0415  # keeps the first paint fast
+
     position = f"node {min(run.current + 1, len(run.nodes))} of {len(run.nodes)}"
     node = run.node
     if node is None:
         return position
     if node.active_work is not None:
         return f"{position}, {node.name}, {describe_work(node.active_work, run.plan.options)}"
-    state = "drained and on hold" if node.is_held else node.step.value
+    state = "drained and on hold" if node.is_held else PHASES.get(node.step, node.step.value)
     return f"{position}, {node.name}, {state}"
 
 
