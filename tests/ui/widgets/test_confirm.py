@@ -16,6 +16,7 @@ from tests.ui.helpers import read_screen, wait_until
 from tests.ui.pane_app import PaneApp
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.form import FormField, FormScreen
+from zktui.tui.widgets.ordered_keys import build_key_event
 from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.type_ahead import REPEAT_INTERVAL, TypeAheadGuardMixin
 
@@ -36,6 +37,16 @@ class AskingApp(PaneApp):
     def type_at_once(self, *keys):
         for key in keys:
             self.post_message(events.Key(key, None))
+
+
+class FirstFrameApp(AskingApp):
+    """Records when its dialog is first displayed."""
+
+    first_frame_at = None
+
+    def post_display_hook(self):
+        if isinstance(self.screen, ConfirmScreen) and self.first_frame_at is None:
+            self.first_frame_at = asyncio.get_running_loop().time()
 
 
 class GuardedScreen(TypeAheadGuardMixin, Screen):
@@ -81,6 +92,21 @@ async def test_key_that_was_typed_ahead_does_not_confirm(pane, alias):
         await asyncio.sleep(2 * REPEAT_INTERVAL)
         assert isinstance(app.screen, ConfirmScreen) and app.answers == []
         await pilot.press("y")
+        assert app.answers == [True]
+
+
+@pytest.mark.parametrize("pane", [Page, Static])
+async def test_key_that_follows_the_first_frame_confirms(pane):
+    app = FirstFrameApp(pane())
+    async with app.run_test() as pilot:
+        await pilot.press("s")
+        await wait_until(pilot, lambda: app.first_frame_at is not None)
+        await pilot.pause()
+
+        # A busy app handles a key several frames after it was pressed.
+        app.post_message(build_key_event("y", "y", app.first_frame_at + 0.001))
+        await pilot.pause()
+
         assert app.answers == [True]
 
 

@@ -137,6 +137,9 @@ class HookedApp(App[None]):
     def prepare_screen(self, screen: Screen[Any]) -> None:
         """Adapt a screen that is about to be shown."""
 
+    def record_full_frame(self, screen: Screen[Any]) -> None:
+        """Take note that all of this screen has just been written to the terminal."""
+
     def intercept_error(self, error: Exception) -> bool:  # noqa: ARG002  # for subclasses
         """Return True to keep the app running after an unhandled error. Otherwise it exits through `panic()`."""
         return False
@@ -158,11 +161,14 @@ class HookedApp(App[None]):
         self.prepare_screen(found[0])
         return found
 
-    # `post_display_hook` runs only after the update has been written.
+    # `post_display_hook` runs only after the update has been written, and also if a batch has dropped it.
     def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:
+        is_full_frame = isinstance(renderable, LayoutUpdate) and not self._batch_count
         if self.output_filter is not None and isinstance(renderable, CompositorUpdate):
             renderable = cast("RenderableType | None", filter_update(renderable, self.output_filter))
         super()._display(screen, renderable)  # pyright: ignore[reportUnknownMemberType]
+        if is_full_frame:
+            self.record_full_frame(screen)
 
     # Textual always counts the screen directly below the top one as visible, and has no setting for that.
     @property

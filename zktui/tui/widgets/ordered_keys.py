@@ -8,10 +8,12 @@ from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import cached_property
+from typing import Any
 
 from textual import events
 from textual.binding import Binding
 from textual.errors import NoWidget
+from textual.screen import Screen
 from textual.widgets import Input
 
 from zktui.tui.support.clipboard import copy_to_desktop
@@ -48,6 +50,10 @@ class OrderedKeysApp(SafeDismissalApp):
     @cached_property
     def _key_repeats(self) -> KeyRepeatTracker:
         return KeyRepeatTracker()
+
+    def record_full_frame(self, screen: Screen[Any]) -> None:
+        if isinstance(screen, TypeAheadGuardMixin):
+            screen.record_paint()
 
     def _is_for_previous_screen(self, event: events.Key) -> bool:
         """Return whether the top screen's guard rejects the key. A key that bubbles back is checked a second time."""

@@ -30,13 +30,15 @@ class TypeAheadGuardMixin(MessagePump):
 
     @on(events.ScreenResume)
     def _wait_for_paint(self) -> None:
-        self.call_after_refresh(self._record_paint)
+        """Lift the guard even if a batch drops the full frame. This runs several frames after the screen appears."""
+        self.call_after_refresh(self.record_paint)
 
     @on(events.ScreenSuspend)
     def _forget_paint(self) -> None:
         self.painted_at = math.inf
 
-    def _record_paint(self) -> None:
+    def record_paint(self) -> None:
+        """Accept the keys that are pressed from now on. The app calls this after each full frame."""
         if isinstance(self, Screen) and self.is_active:
             self.painted_at = min(self.painted_at, Message().time)
 
