@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from itertools import count
 from pathlib import Path
@@ -18,6 +19,7 @@ from zktui.core.zookeeper.types import ServerMode
 from zktui.session import Session
 from zktui.tui.widgets.prompt import PromptInput
 from zktui.tui.znodes import controller
+from zktui.tui.znodes.pane import LOADING_DELAY, SELECT_DEBOUNCE
 from zktui.tui.znodes.value import CHANGE_MARK
 
 pytestmark = pytest.mark.slow
@@ -120,6 +122,36 @@ async def test_previous_value_is_not_shown_while_next_znode_loads(world: FakeWor
         world.znodes.gate.set()
         await driver.wait_for_idle(pilot)
         assert read_lines(driver.data_view)[0] == " other"
+
+
+async def test_late_loading_notice_does_not_replace_the_value(world, session):
+    async with open_znode_pane(world, session, "/a=mine") as (driver, pilot):
+        reply = world.znodes.block_requests("get")
+        driver.tree.go_to("/a")
+        await asyncio.sleep(SELECT_DEBOUNCE + LOADING_DELAY / 2)
+
+        # The pane is busy while the notice falls due and the value arrives.
+        pane_is_free = asyncio.Event()
+        driver.pane.call_later(pane_is_free.wait)
+        await asyncio.sleep(LOADING_DELAY)
+        reply.set()
+        await wait_until(lambda: driver.pane.value == ("/a", b"mine"), "the value")
+        pane_is_free.set()
+        await driver.wait_for_idle(pilot)
+
+        assert read_lines(driver.data_view)[0] == " mine"
+
+
+async def test_loading_notice_does_not_outlast_its_ensemble(world, session):
+    async with open_znode_pane(world, session, "/a=mine") as (driver, _):
+        world.znodes.block_requests("get")
+        driver.tree.go_to("/a")
+        await asyncio.sleep(SELECT_DEBOUNCE + LOADING_DELAY / 2)
+
+        driver.pane.show(None)
+        await asyncio.sleep(SELECT_DEBOUNCE + 2 * LOADING_DELAY)
+
+        assert driver.data_view.notice == "No ensemble to browse."
 
 
 async def test_selected_znode_does_not_wait_for_background_reads(world: FakeWorld, session: Session) -> None:

@@ -169,6 +169,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         self._view = view
 
         if switched:
+            self._cancel_loading_timer()
             self._filtered_branch = None
             self._has_data = False
             self._router.route = SessionRoute()
@@ -212,6 +213,11 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         if self._loading_timer is not None:
             self._loading_timer.stop()
             self._loading_timer = None
+
+    def _end_loading_delay(self) -> None:
+        # Stopping a timer does not withdraw a callback that is already in the pane's queue.
+        if self._loading_timer is not None:
+            self._show_loading()
 
     def _show_loading(self) -> None:
         self._loading_timer = None
@@ -258,7 +264,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         if self._value_pane.loading_path:
             self._show_loading()
         elif self._loading_timer is None:
-            self._loading_timer = self.set_timer(LOADING_DELAY, self.guard_callback(self._show_loading))
+            self._loading_timer = self.set_timer(LOADING_DELAY, self.guard_callback(self._end_loading_delay))
 
     def on_znode_tree_expanded(self, event: ZnodeTree.Expanded) -> None:
         event.stop()
