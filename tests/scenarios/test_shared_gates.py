@@ -33,7 +33,7 @@ def test_undo_replaces_unschedulable_member_first(empty_cluster: ScenarioCluster
         run_kubectl(empty_cluster, "-n", shape.name, "patch", "statefulset", "zk", "-p", patch)
         stuck = run_zktui(empty_cluster, shape, "rollout", "resume", *QUICK_FLAGS, "--timeout", "30s")
         assert stuck.code == EXIT_NO_GO, stuck
-        assert "zk-1 is down: FailedScheduling" in stuck.out, stuck
+        assert "zk-1 is Pending: FailedScheduling" in stuck.out, stuck
 
         undone = run_zktui(empty_cluster, shape, "rollout", "undo", *QUICK_FLAGS, "--override", "zk", "-o", "json")
         assert undone.code == 0, undone
