@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import re
 import sys
 import uuid
@@ -61,6 +62,11 @@ def test_maintain_evicts_member_once_and_uncordons_after_rejoin(
     assert journal[-1]["status"] == "done"
     assert journal[-1]["cordoned"] == []
     assert_drained(before, wait_for_healthy(cluster), victim["pod"], znodes, path, data)
+
+    report = json.loads(cluster.zktui("runs", "last", "-o", "json").out)
+    losses = [outage for outage in report["outages"] if outage["what"] == "below majority"]
+    assert bool(losses) == (role == "leader")
+    assert all(outage["planned"] for outage in losses), losses
 
 
 def test_maintain_two_nodes_drains_leader_last(cluster: ScenarioCluster, znodes: ZnodeTestClient) -> None:

@@ -94,8 +94,7 @@ def _record_leader_change(
     ctx: StepContext, ensemble: Ensemble, old: PodKey, leader: MemberReport, *, update: str
 ) -> None:
     """Journal the election. `update` names the workload whose rolling update has caused it, if any."""
-    if old.uid in ctx.state.drain.evicted:
-        record_succession(ctx, ensemble)
+    record_succession(ctx, ensemble, old)
 
     previous = ctx.name_pod(old)
     name = ctx.name_pod(leader.pod)

@@ -14,6 +14,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
+from zktui.maintenance.engine.unplanned import is_in_planned_election
 from zktui.maintenance.gates.down_ensembles import format_down_code, is_ensemble_down, is_waived
 from zktui.maintenance.model.outcome import EnsembleCondition
 from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep, PodRun
@@ -163,6 +164,8 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, u
         data = _change_to_json(ensemble, quorum, old, new)
         if update:
             data["update"] = update
+        if is_in_planned_election(ctx, ensemble):
+            data["plannedElection"] = True
         ctx.record(JournalKind.QUORUM, text, data=data, routine=routine)
     else:
         is_due = quorum.health is not QuorumHealth.QUORUM and ctx.now - old.journaled_at >= JOURNAL_POLL_INTERVAL

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 
-from zktui.core.kube.objects import Pod
+from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.node_health import TRACKED_STEPS
@@ -13,14 +13,12 @@ from zktui.maintenance.gates.down_ensembles import is_waived
 from zktui.maintenance.gates.exec_checks import is_outage_accepted, list_landed_pods
 from zktui.maintenance.gates.rollout_in_progress import find_outdated_pods
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
-from zktui.maintenance.report.outages import TIMEOUT_OUTAGE_SECONDS
+from zktui.maintenance.report.outages import PLANNED_ELECTION_SECONDS, TIMEOUT_OUTAGE_SECONDS
 from zktui.maintenance.state.run_state import OpenOutage, StepContext, WatchedMember
 from zktui.util.structs import replace
 
 DOWN_AFTER = 5.0
 """Seconds for which a running member must be out of its ensemble to count as down. One slow poll proves nothing."""
-PLANNED_ELECTION_SECONDS = 20.0
-"""Seconds without quorum that the run's own eviction of the leader explains."""
 CAUSE_DELAY = 1.0
 """Seconds by which the watch of a StatefulSet may lag behind that of its pods."""
 JOIN_SECONDS = 60.0
@@ -69,9 +67,32 @@ def find_election_cause(ctx: StepContext, ensemble: Ensemble) -> str:
     return "" if is_running else ctx.state.observed.surroundings.outdated.get(leader.uid, "")
 
 
-def record_succession(ctx: StepContext, ensemble: Ensemble) -> None:
+def record_succession(ctx: StepContext, ensemble: Ensemble, old_leader: PodKey) -> None:
+    """Record when the ensemble's new leader was first seen, but only if the run had evicted the old one."""
     seen = ctx.state.observed.surroundings
-    ctx.update_observed(surroundings=replace(seen, succeeded_at={**seen.succeeded_at, ensemble.key: ctx.now}))
+    succeeded_at = dict(seen.succeeded_at)
+    if old_leader.uid in ctx.state.drain.evicted:
+        succeeded_at[ensemble.key] = ctx.now
+    else:
+        succeeded_at.pop(ensemble.key, None)
+    ctx.update_observed(surroundings=replace(seen, succeeded_at=succeeded_at))
+
+
+def is_in_planned_election(ctx: StepContext, ensemble: Ensemble) -> bool:
+    """Return whether the ensemble is replacing a leader that the run has evicted, and can do so without that member."""
+    leader = ctx.state.observed.leaders.get(ensemble.key)
+    if leader is None or _has_accepted_outage(ctx, ensemble):
+        return False
+    if leader.uid in ctx.state.drain.evicted:
+        return True
+
+    # A poll can see the successor before its followers. One that loses its quorum again stops being the leader.
+    age = ctx.now - ctx.state.observed.surroundings.succeeded_at.get(ensemble.key, -math.inf)
+    return age < PLANNED_ELECTION_SECONDS and ctx.snapshot.find_leader(ensemble) is not None
+
+
+def _has_accepted_outage(ctx: StepContext, ensemble: Ensemble) -> bool:
+    return is_waived(ctx.state, ensemble) or any(is_outage_accepted(node, ensemble) for node in ctx.run.nodes)
 
 
 def track_unplanned(ctx: StepContext) -> None:
@@ -216,18 +237,15 @@ def _count_outage(ctx: StepContext, ensemble: Ensemble, outage: OpenOutage) -> O
 
 def _is_outage_explained(ctx: StepContext, ensemble: Ensemble, seconds: float) -> bool:
     """Return whether the user accepted the outage, slow polls may feign it, or it is the run's own election."""
-    if is_waived(ctx.state, ensemble) or any(is_outage_accepted(node, ensemble) for node in ctx.run.nodes):
+    if _has_accepted_outage(ctx, ensemble):
         return True
     if ctx.state.observed.quorums[ensemble.key].late and seconds < TIMEOUT_OUTAGE_SECONDS:
         return True
 
-    leader = ctx.state.observed.leaders.get(ensemble.key)  # unknown if the run was resumed during the election
-    evicted_leader = leader.uid in ctx.state.drain.evicted if leader is not None else ctx.run.degraded_since is not None
-
-    # A poll can see the successor before its followers. One that loses its quorum again stops being the leader.
-    age = ctx.now - ctx.state.observed.surroundings.succeeded_at.get(ensemble.key, -math.inf)
-    is_forming = age < PLANNED_ELECTION_SECONDS and ctx.snapshot.find_leader(ensemble) is not None
-    return (evicted_leader or is_forming) and seconds < PLANNED_ELECTION_SECONDS
+    # A run that was resumed during the election has seen no leader, so it cannot tell whether it evicted one.
+    may_have_evicted_leader = ensemble.key not in ctx.state.observed.leaders and ctx.run.degraded_since is not None
+    is_election = may_have_evicted_leader or is_in_planned_election(ctx, ensemble)
+    return is_election and seconds < PLANNED_ELECTION_SECONDS
 
 
 def _track_reboots(ctx: StepContext) -> None:

@@ -173,6 +173,7 @@ def _encode_outage(outage: Outage) -> JsonObject:
         "atLeast": round(outage.min_seconds, 3),
         "atMost": round(outage.max_seconds, 3) if outage.max_seconds is not None else None,
         "over": outage.has_ended,
+        "planned": outage.is_planned,
     }
 
 

@@ -12,7 +12,14 @@ from zktui.maintenance.report.cells import EMPTY_CELL, describe_events, strip_se
 from zktui.maintenance.report.client_section import build_probe_section, build_session_section, iter_session_rows
 from zktui.maintenance.report.model import NO_END_MESSAGE, STATUS_UNATTENDED, RunReport
 from zktui.maintenance.report.node_work import describe_evidence
-from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, OUTAGE_LABELS, QUORUM_UNKNOWN, describe_outages
+from zktui.maintenance.report.outages import (
+    BELOW_MAJORITY,
+    LEADERLESS,
+    OUTAGE_LABELS,
+    QUORUM_UNKNOWN,
+    describe_outages,
+    describe_planned_elections,
+)
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
 from zktui.maintenance.report.quorum_section import build_quorum_section
 from zktui.maintenance.state.journal_metadata import format_given_flags, parse_context, to_connection_flags
@@ -38,6 +45,7 @@ from zktui.util.text import format_duration, summarize_names
 
 _STATUS_STYLES = {"done": TextStyle.GOOD, "failed": TextStyle.BAD}
 _MAX_UNWATCHED_ROWS = 3
+_OTHER_OUTAGE_LABELS = {BELOW_MAJORITY: "Other loss of quorum", LEADERLESS: "Other loss of leader"}
 
 
 def format_report_title(report: RunReport) -> str:
@@ -122,12 +130,17 @@ def _iter_summary_rows(report: RunReport, *, verbose: bool) -> Iterator[tuple[st
 
 
 def _iter_outage_rows(report: RunReport, *, verbose: bool) -> Iterator[tuple[str, Text]]:
+    labels = OUTAGE_LABELS
+    if planned := report.planned_elections:
+        yield "Planned election" if len(planned) == 1 else "Planned elections", describe_planned_elections(planned)
+        labels = _OTHER_OUTAGE_LABELS
+
     without_quorum = _describe_outage_total(report, BELOW_MAJORITY)
-    yield OUTAGE_LABELS[BELOW_MAJORITY], without_quorum
+    yield labels[BELOW_MAJORITY], without_quorum
 
     without_leader = _describe_outage_total(report, LEADERLESS)
-    if verbose or (without_leader != without_quorum and report.list_outages(LEADERLESS)):
-        yield OUTAGE_LABELS[LEADERLESS], without_leader
+    if verbose or (without_leader != without_quorum and report.list_other_outages(LEADERLESS)):
+        yield labels[LEADERLESS], without_leader
 
     if report.list_outages(QUORUM_UNKNOWN):
         yield OUTAGE_LABELS[QUORUM_UNKNOWN], _describe_outage_total(report, QUORUM_UNKNOWN)
@@ -163,7 +176,7 @@ def _compare_with_plan(number: int, report: RunReport, key: str) -> Text:
 
 def _describe_outage_total(report: RunReport, kind: str) -> Text:
     caveat = format_coverage_caveat(report.unwatched, report.remote_parts)
-    outages = report.list_outages(kind)
+    outages = report.list_other_outages(kind)
     if not outages and report.list_outages(QUORUM_UNKNOWN):
         caveat = ", ".join(filter(None, (caveat, "quorum was unknown at times")))
     return Styled(describe_outages(outages, caveat), TextStyle.WARNING if outages or caveat else TextStyle.GOOD)

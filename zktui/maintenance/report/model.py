@@ -22,6 +22,7 @@ from zktui.maintenance.report.blind_spots import (
 )
 from zktui.maintenance.report.node_work import NodeEvidence, collect_evidence
 from zktui.maintenance.report.outages import (
+    BELOW_MAJORITY,
     Election,
     Outage,
     QuorumPeriod,
@@ -179,6 +180,16 @@ class RunReport(Struct, frozen=True):
 
     def list_outages(self, kind: str) -> tuple[Outage, ...]:
         return tuple(outage for outage in self.outages if outage.kind == kind)
+
+    @property
+    def planned_elections(self) -> tuple[Outage, ...]:
+        """The times without quorum that followed the run's own evictions of a leader."""
+        return tuple(outage for outage in self.list_outages(BELOW_MAJORITY) if outage.is_planned)
+
+    def list_other_outages(self, kind: str) -> tuple[Outage, ...]:
+        """Return the outages of this kind that `planned_elections` does not account for."""
+        outages = self.list_outages(kind)
+        return tuple(outage for outage in outages if not outage.is_planned) if self.planned_elections else outages
 
 
 def build_report(events: Sequence[JournalEvent]) -> RunReport:

@@ -29,6 +29,8 @@ OUTAGE_LABELS = {BELOW_MAJORITY: "Without quorum", LEADERLESS: "No leader", QUOR
 """The displayed name of each kind of outage. The kinds themselves are values in the JSON report."""
 TIMEOUT_OUTAGE_SECONDS = 10.0
 """Seconds after which timeouts alone prove an outage. This is syncLimit x tickTime in ZooKeeper's sample zoo.cfg."""
+PLANNED_ELECTION_SECONDS = 20.0
+"""Seconds without quorum that the run's own eviction of the leader explains."""
 
 
 class Poll(NamedTuple):
@@ -59,6 +61,8 @@ class QuorumPeriod(Struct, frozen=True):
     """When the last poll that showed the same state began, in monotonic seconds."""
     update: str = ""
     """The workload whose rolling update had stopped the previous leader."""
+    in_planned_election: bool = False
+    """Whether the ensemble was replacing a leader that the run had evicted. Journals before 0.6.0 do not say."""
 
     @property
     def seconds(self) -> float:
@@ -87,6 +91,8 @@ class Outage(Struct, frozen=True):
     """The upper bound, or None if the outage had not ended when its process's journal did."""
     has_ended: bool = True
     """Whether a later poll shows its end. A poll by another process gives no duration, as clocks are never compared."""
+    is_planned: bool = False
+    """Whether it was the election after the run's eviction of the leader, and was observed to end in time."""
 
 
 SINGLE_POLL_SECONDS = 0.05
@@ -112,13 +118,19 @@ def describe_outages(outages: Sequence[Outage], caveat: str = "") -> str:
     return f"{text}; {caveat}" if caveat else text
 
 
-def _describe_duration(outages: Sequence[Outage]) -> str:
+def describe_planned_elections(outages: Sequence[Outage]) -> str:
+    """Describe the total time without quorum in the elections that the run caused."""
+    text = f"{_describe_duration(outages, single_poll_note='')} without quorum"
+    return f"{text} in total" if len(outages) > 1 else text
+
+
+def _describe_duration(outages: Sequence[Outage], single_poll_note: str = " (between two polls)") -> str:
     min_seconds = sum(outage.min_seconds for outage in outages)
     lower = format_bound(min_seconds, upper=False) if min_seconds >= SINGLE_POLL_SECONDS else ""
     upper_bounds = [outage.max_seconds for outage in outages if outage.max_seconds is not None]
     if len(upper_bounds) == len(outages):
         upper = format_bound(sum(upper_bounds), upper=True)
-        return f"{lower} to {upper}" if lower else f"up to {upper} (between two polls)"
+        return f"{lower} to {upper}" if lower else f"up to {upper}{single_poll_note}"
 
     has_ended = all(outage.has_ended for outage in outages)
     ending = "ended while not monitored" if has_ended else "ongoing at the last poll"
@@ -172,6 +184,7 @@ def _parse_period(event: JournalEvent, part: int) -> QuorumPeriod | None:
         has_majority=enough if isinstance(enough, bool) else serving >= majority_size(voters),
         timeouts_only=event.data.get("late") is True,
         update=get_string(event.data, "update"),
+        in_planned_election=event.data.get("plannedElection") is True,
     )
 
 
@@ -303,7 +316,9 @@ def _find_outages_in_part(
             first = outage_states[0]
             min_seconds = _sum_min_seconds(outage_states, is_outage)
             max_seconds = current.first_poll.end - _get_earliest_start(first)
-            yield Outage(first.timestamp, first.ensemble, kind, min_seconds=min_seconds, max_seconds=max_seconds)
+            is_election = kind != QUORUM_UNKNOWN and all(state.in_planned_election for state in outage_states)
+            is_planned = is_election and min_seconds < PLANNED_ELECTION_SECONDS
+            yield Outage(first.timestamp, first.ensemble, kind, min_seconds, max_seconds, is_planned=is_planned)
             outage_states = []
             last_led = None
         elif kind != QUORUM_UNKNOWN and last_led is not None and _has_election_between(last_led, current):
@@ -312,7 +327,8 @@ def _find_outages_in_part(
             since = last_led_poll or current.previous_poll
             if since is not None:
                 max_seconds = current.first_poll.end - since.start
-                yield Outage(current.timestamp, current.ensemble, kind, min_seconds=0.0, max_seconds=max_seconds)
+                is_planned = current.in_planned_election and current.leader != last_led.leader
+                yield Outage(current.timestamp, current.ensemble, kind, 0.0, max_seconds, is_planned=is_planned)
 
         if current.leader:
             last_led = current

@@ -79,13 +79,17 @@ def _list_events(report: RunReport) -> list[tuple[float, Text]]:
         where = f" in {election.ensemble}" if has_several else ""
         events.append((election.timestamp, _describe_election(election, where)))
 
-    for group in group_repeats(report.outages, lambda outage: (outage.ensemble, outage.kind)):
+    for group in group_repeats(report.outages, lambda outage: (outage.ensemble, outage.kind, outage.is_planned)):
         label = OUTAGE_LABELS[group[0].kind]
+        style = TextStyle.WARNING
         if has_several:
             label += f" in {group[0].ensemble}"
+        if group[0].is_planned:
+            label += " during the planned election"
+            style = TextStyle.PLAIN
         lines = [group] if len(group) > MAX_LISTED_REPEATS else [[outage] for outage in group]
         for outages in lines:
-            events.append((outages[0].timestamp, Styled(f"{label}: {describe_outages(outages)}", TextStyle.WARNING)))
+            events.append((outages[0].timestamp, Styled(f"{label}: {describe_outages(outages)}", style)))
     return sorted(events, key=lambda event: event[0])
 
 

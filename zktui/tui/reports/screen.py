@@ -98,10 +98,10 @@ def _build_holder_cell(report: RunReport) -> TableCell:
 def _build_below_majority_cell(report: RunReport) -> TableCell:
     min_seconds, max_seconds = report.sum_outage_seconds(BELOW_MAJORITY)
     outages = report.list_outages(BELOW_MAJORITY)
+    fully_observed = bool(report.quorums) and max_seconds is not None and not report.list_outages(QUORUM_UNKNOWN)
+    if fully_observed and not report.list_other_outages(BELOW_MAJORITY):
+        return build_cell("election only" if outages else "no", Tone.SAFE, sort_value=min_seconds)
     if not outages:
-        fully_observed = bool(report.quorums) and max_seconds == 0 and not report.list_outages(QUORUM_UNKNOWN)
-        if fully_observed:
-            return build_cell("no", Tone.SAFE, sort_value=0)
         return build_cell("unknown", Tone.WAITING, sort_value=0)
 
     duration = format_bound(min_seconds, upper=False)

@@ -65,10 +65,13 @@ async def test_run_without_faults_reports_nothing_unplanned_under_any_poll_timin
         return report
 
     leader = harness.world.pods[harness.world.leader].node
-    await start_run(harness, (leader,), FAST_OPTIONS)
+    engine = await start_run(harness, (leader,), FAST_OPTIONS)
     harness.members.poll = poll_late
     run = await wait_for_run_end(harness)
     assert (run.status, run.unplanned, harness.world.elections) == (RunStatus.DONE, (), 1)
+    report = build_report(engine.journal.events)
+    assert report.planned_elections
+    assert report.list_other_outages("below majority") == ()
 
 
 @pytest.mark.smoke
