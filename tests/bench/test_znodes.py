@@ -25,6 +25,8 @@ from zktui.znodes.fetch import batched
 
 FLAT_COUNT, TOTAL_COUNT, ZNODES_PER_PARENT = 100_000, 1_000_000, 1_000
 ROUNDS = 3
+LS_ROUNDS = 15
+"""A listing takes under a second, so one round says little."""
 SECTION = "Znodes, on one local server"
 QUIET_LOGBACK_CONFIG = '<configuration><root level="OFF"/></configuration>'
 FULL_JIT_OPTION = "-XX:TieredStopAtLevel=4"
@@ -104,19 +106,23 @@ def test_znode_reads(
             [*java, "org.apache.zookeeper.ZooKeeperMain", "-server", server, *args], env
         )
 
-    def run_zk_shell(line: str) -> list[resource_usage.Cost]:
-        return [resource_usage.measure_command([zk_shell, server, "--run-once", line], env)]
+    def run_zk_shell(line: str) -> resource_usage.Cost:
+        return resource_usage.measure_command([zk_shell, server, "--run-once", line], env)
 
     def add_rows(label: str, ours: Sequence[resource_usage.Cost], others: dict[str, list[resource_usage.Cost]]) -> None:
         for name, unit, field in ((": time", "s", "wall"), (": memory", "MB", "megabytes")):
             baselines = {tool: [getattr(cost, field) for cost in other] for tool, other in others.items()}
             page.add(SECTION, f"{label}{name}", unit, [getattr(cost, field) for cost in ours], baselines)
 
-    rounds = page.get_rounds(ROUNDS)
-    listed = [(run_zktui("ls", "/many"), run_zkcli("ls", "/many")) for _ in range(rounds)]
-    others = {"zkCli.sh": [other for _, other in listed], "zk-shell": run_zk_shell("ls /many")}
-    add_rows("`ls` of 100,000 children", [cost for cost, _ in listed], others)
-    walked = [(run_zktui("du", "/many"), *run_zk_shell("du /many")) for _ in range(rounds)]
+    listed: list[resource_usage.Cost] = []
+    others: dict[str, list[resource_usage.Cost]] = {"zkCli.sh": [], "zk-shell": []}
+    for _ in range(page.get_rounds(LS_ROUNDS)):
+        listed.append(run_zktui("ls", "/many"))
+        others["zkCli.sh"].append(run_zkcli("ls", "/many"))
+        others["zk-shell"].append(run_zk_shell("ls /many"))
+    add_rows("`ls` of 100,000 children", listed, others)
+
+    walked = [(run_zktui("du", "/many"), run_zk_shell("du /many")) for _ in range(page.get_rounds(ROUNDS))]
     add_rows("`du` of 100,000 znodes", [cost for cost, _ in walked], {"zk-shell": [other for _, other in walked]})
     export = ("export", "/all", "--file", str(tmp_path / "all.jsonl"))
     baseline_command = [sys.executable, "-m", "tests.bench.baseline_acls", server, str(TOTAL_COUNT)]

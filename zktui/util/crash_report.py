@@ -14,7 +14,6 @@ import threading
 import traceback
 from collections.abc import Callable, Hashable, Mapping
 from datetime import UTC, datetime
-from importlib import metadata
 from pathlib import Path
 from typing import Any
 
@@ -138,6 +137,8 @@ def format_versions() -> str:
 
 
 def _format_library_version(name: str) -> str:
+    from importlib import metadata  # noqa: PLC0415  # only a crash needs it
+
     try:
         return f"{name} {metadata.version(name)}"
     except metadata.PackageNotFoundError:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 
-import javaproperties
-
 _INVALID_ESCAPE_PATTERN = re.compile(r"(?P<backslash>\\\\)|\\(?=u(?![0-9a-fA-F]{4}))")
 
 
 def parse_properties(text: str) -> dict[str, str]:
     """Return the settings as ZooKeeper reads them: the last value of a key wins, and values are trimmed."""
+    import javaproperties  # noqa: PLC0415  # it imports urllib.request, and most znode commands read no zoo.cfg
+
     # Java refuses a file with an invalid \u escape. Its other settings are still worth reporting on.
     loadable = _INVALID_ESCAPE_PATTERN.sub(r"\g<backslash>", text)
     settings = javaproperties.loads(loadable)

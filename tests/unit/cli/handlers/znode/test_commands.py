@@ -324,6 +324,7 @@ def test_direct_connection_imports_no_kubernetes_or_tui_modules() -> None:
     loaded = result.stdout.split()
     assert loaded[0] == "1" and "kazoo.client" in loaded
     unneeded = ("zktui.clients.kube", "zktui.tui", "kubernetes", "urllib3", "textual", "rich", "yaml", "aiohttp")
+    unneeded += ("javaproperties", "importlib.metadata")
     assert [name for name in loaded if f"{name}.".startswith(tuple(f"{package}." for package in unneeded))] == []
 
 
