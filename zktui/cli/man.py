@@ -27,7 +27,12 @@ def list_options(parser: Parser) -> list[Option]:
     global_actions = parser.global_options._group_actions  # pyright: ignore[reportPrivateUsage]
     if not is_top_level:
         actions = [action for action in actions if action.dest != "help" and action not in global_actions]
-    return [Option(_format_invocation(action), action.help.replace("%%", "%")) for action in actions if action.help]
+    return [Option(_format_invocation(action), _unwrap_help(action.help)) for action in actions if action.help]
+
+
+def _unwrap_help(text: str) -> str:
+    """Return an option's help as argparse reads it: as one paragraph, and with `%%` for a percent sign."""
+    return " ".join(text.split()).replace("%%", "%")
 
 
 def _format_invocation(action: argparse.Action) -> str:

@@ -61,3 +61,9 @@ def list_code_blocks(page: Path) -> list[tuple[str, str]]:
 
 def list_code_spans(page: Path) -> list[str]:
     return [token.content for token in _walk(page) if token.type == "code_inline"]
+
+
+def list_tables(page: Path) -> list[list[str]]:
+    """Return the source lines of each table."""
+    lines = page.read_text("utf-8").splitlines()
+    return [lines[slice(*token.map)] for token in _parse(page) if token.type == "table_open" and token.map]
