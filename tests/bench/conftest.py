@@ -76,7 +76,7 @@ def other_tools(page: ResultsPage) -> tools.OtherTools:
 
 @pytest.fixture(scope="module")
 def baseline() -> str:
-    """The released commit to compare with. A module can override it."""
+    """The released commit to compare with."""
     return RELEASE
 
 

@@ -13,7 +13,7 @@ from tests.bench import tools
 from tests.bench.costs import measure_idle
 from tests.bench.screen import make_failure_check, wait_for_stable_quorum
 from tests.bench.terminal import TerminalProgram
-from tests.release import RELEASE_WITHOUT_LOAD, build_import_env
+from tests.release import build_import_env
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import wait_for
 from tests.scenarios.latency_proxy import LatencyProxy
@@ -33,12 +33,6 @@ CYCLE_SECONDS = 6.0
 
 def list_uids(api):
     return [pod["metadata"]["uid"] for pod in api.get(PODS)["items"]]
-
-
-@pytest.fixture(scope="module")
-def baseline():
-    """Comparing with this release shows what it costs to collect the load figures."""
-    return RELEASE_WITHOUT_LOAD
 
 
 @pytest.fixture

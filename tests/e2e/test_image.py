@@ -23,7 +23,7 @@ from tests.scenarios.cluster import CommandResult, run_command, wait_for
 from tests.scenarios.extra_ensembles import run_kubectl
 from tests.unit.docs.pages import list_code_blocks
 
-GUIDE = REPO_ROOT / "docs" / "guides" / "drain-a-node.md"
+GUIDE = REPO_ROOT / "docs" / "guides" / "unattended.md"
 JOB_USER_ID = 10001
 POD_SECURITY_LABEL = "pod-security.kubernetes.io/enforce"
 

@@ -60,7 +60,7 @@ def test_one_command_reboots_every_node(cluster: ScenarioCluster, api: RawApiCli
 
 def test_cron_example_of_the_manual(cluster: ScenarioCluster, api: RawApiClient, folder: Path) -> None:
     """Run the script and the crontab's command as written, in cron's environment. Only ssh is a stand-in."""
-    blocks = [text for _, text in list_code_blocks(ROOT / "docs/guides/drain-a-node.md")]
+    blocks = [text for _, text in list_code_blocks(ROOT / "docs/guides/unattended.md")]
     (crontab,) = (text for text in blocks if text.startswith("MAILTO="))
     (script,) = (text for text in blocks if text.startswith("#!/bin/sh"))
     reboot = cluster.get_reboot_command().replace("{node}", '"$3"')

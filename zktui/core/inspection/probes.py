@@ -25,7 +25,7 @@ _ECHO_TO_NC_PATTERN = re.compile(rf"""\becho\s+["']?(ruok|srvr|stat|mntr|conf|is
 """Matches a four-letter word that is sent with a trailing newline.
 
 ZooKeeper does not read the newline, so its close resets the connection, and an nc that sees the error (OpenBSD's) drops
-the reply. On a loaded Kubernetes 1.37, 27 of 400 such queries got no reply, against 0 of 400 without the newline.
+the reply. This happens mostly under load.
 """
 _ACCEPTS_NO_QUORUM_PATTERN = re.compile(
     r"\bMode[: \\]*[|][A-Za-z ]*not currently serving|not currently serving[a-z \\]*[|]\^?Mode\b"

@@ -332,7 +332,7 @@ def _check_echo_probes(inventory: Inventory, fields_to_fix: Sequence[str]) -> Ch
             return CheckEvidence(pod.name, CheckResult.UNKNOWN, f"{', '.join(unrecognized)}: {ProbeTarget.UNKNOWN}")
         return CheckEvidence(pod.name, CheckResult.PASS, "no probe pipes echo to nc")
 
-    remedy = "Use printf instead (measured under load: echo lost 27 of 400 replies, printf none)."
+    remedy = "Use printf instead."
     return Check(
         code="process-failure.question",
         chapter=Chapter.PROCESS_FAILURE,
