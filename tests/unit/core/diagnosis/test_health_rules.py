@@ -67,6 +67,18 @@ def test_cause_of_slow_requests(case, cause):
     assert (problem.code, problem.subject) == ("slow-requests", cause)
 
 
+@for_each(
+    {
+        "slow": row({"latency": Signal(SignalLevel.HIGH, "384 ms")}, effect="latency is 384 ms on zk-0"),
+        "stalled": row({"stall": Signal(SignalLevel.HIGH, "14 outstanding")}, effect="14 outstanding on zk-0"),
+    }
+)
+def test_figure_of_the_cause_is_kept_apart_from_that_of_the_requests(case, effect):
+    pauses = Signal(SignalLevel.HIGH, "7 of 17 polls were late, and took up to 0.8s")
+    problem, _ = find_client_problems(make_facts({"zk-0": case, "zk-1": {"pauses": pauses}}))
+    assert problem.figure == f"{pauses.figure}; {effect}"
+
+
 def test_leader_that_pauses_is_a_problem_of_its_own_while_no_request_is_slow():
     (problem,) = find_client_problems(make_facts({"zk-1": {"pauses": HIGH}}))
     assert (problem.code, problem.is_repetition) == ("member-pauses", False)

@@ -118,7 +118,8 @@ def _build_slow_requests(facts: Facts, affected: dict[str, str], cause: Problem 
     figure = summarize_names(f"{value} on {name}" for name, value in affected.items())
     if cause is not None:
         summary = f"Requests are {state} because {cause.summary}"
-        return replace(cause, code=SLOW_REQUESTS, summary=summary, figure=f"{cause.figure}, and {figure}")
+        effect = f"latency is {figure}" if state == "slow" else figure
+        return replace(cause, code=SLOW_REQUESTS, summary=summary, figure=f"{cause.figure}; {effect}")
 
     return Problem(
         code=SLOW_REQUESTS,
