@@ -168,6 +168,31 @@ async def capture_panes(driver: ScreenshotDriver, _: ClusterConnection) -> None:
     driver.save_screenshot("checks")
 
 
+async def capture_problem(driver: ScreenshotDriver, _: ClusterConnection, cluster: ScenarioCluster) -> None:
+    """Capture the first screen while the leader keeps pausing, as in long garbage collections. Every pod is Ready."""
+    leader = cluster.find_member("leader")["pod"]
+
+    async def inject(fault: str) -> None:
+        await asyncio.to_thread(fault_client.call_fault_api, cluster.kubeconfig, {"break": fault, "target": leader})
+
+    async def keep_pausing() -> None:
+        while True:
+            await inject("freeze-member")
+            await asyncio.sleep(0.9)
+            await inject("thaw-member")
+            await asyncio.sleep(0.45)
+
+    pauses = asyncio.create_task(keep_pausing())
+    try:
+        await asyncio.sleep(15)  # rates and latencies need several readings
+        await driver.wait_for_text("quorum 3/3", "keeps pausing")
+        driver.save_screenshot("problem")
+    finally:
+        pauses.cancel()
+        await asyncio.sleep(1)  # a request that is under way must arrive before the last thaw
+        await inject("thaw-member")
+
+
 async def capture_small_screen(driver: ScreenshotDriver, _: ClusterConnection) -> None:
     await driver.wait_for_text("zk-pdb")
     driver.save_screenshot("small")
@@ -323,6 +348,8 @@ def main() -> int:
                     run_app(cluster, path, lambda driver, _: record_maintenance(driver, leader_node, frames), (120, 30))
                 )
                 save_gif(frames)
+            if not selected or "problem" in selected:
+                asyncio.run(run_app(cluster, path, partial(capture_problem, cluster=cluster), SIZE))
             if not selected or "maintain" in selected:
                 leader = cluster.find_member("leader")
                 asyncio.run(run_app(cluster, path, partial(capture_maintenance, leader=leader), SIZE))
