@@ -36,6 +36,7 @@ class CgroupReading(NamedTuple):
     periods: int | None
     """The scheduler's periods in which the container has run. It counts none without a CPU limit."""
     throttled_periods: int | None
+    is_version_1: bool
 
 
 def get_reading(inspection: ContainerInspection, name: str) -> CgroupReading:
@@ -52,4 +53,5 @@ def get_reading(inspection: ContainerInspection, name: str) -> CgroupReading:
         memory_limit=limit if limit < _NO_LIMIT else None,
         periods=values.get("nr_periods"),
         throttled_periods=values.get("nr_throttled"),
+        is_version_1="memory.usage_in_bytes" in values,
     )

@@ -7,6 +7,9 @@ from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
 from zktui.util.text import format_size
 
+_VERSION_1_COMMAND = "kubectl exec zk-0 -- cat /sys/fs/cgroup/memory/memory.usage_in_bytes /sys/fs/cgroup/cpu/cpu.stat"
+_VERSION_2_COMMAND = "kubectl exec zk-0 -- cat /sys/fs/cgroup/memory.current /sys/fs/cgroup/cpu.stat"
+
 
 def check_resource_usage(inventory: Inventory) -> Check:
     evidence: list[CheckEvidence] = []
@@ -22,9 +25,15 @@ def check_resource_usage(inventory: Inventory) -> Check:
         chapter=Chapter.PROCESS,
         title="Memory use and CPU throttling",
         evidence=tuple(evidence),
-        manual_command="kubectl exec zk-0 -- cat /sys/fs/cgroup/memory.current /sys/fs/cgroup/cpu.stat",
+        manual_command=_choose_manual_command(inventory),
         unmeasured_reason=None if evidence else "no container shows its cgroup",
     )
+
+
+def _choose_manual_command(inventory: Inventory) -> str:
+    """Return the command for the cgroup version of the first member, which the command names."""
+    readings = [get_reading(inventory.get_inspection(pod.name), FIRST_READING) for pod in inventory.pods]
+    return _VERSION_1_COMMAND if readings and readings[0].is_version_1 else _VERSION_2_COMMAND
 
 
 def _describe_memory(reading: CgroupReading) -> str | None:

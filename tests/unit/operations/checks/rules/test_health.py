@@ -95,5 +95,17 @@ def test_usage_is_evidence_and_no_alarm(first, second, figures):
     assert all(figure in check.evidence[0].text for figure in figures)
 
 
+@for_each(
+    {
+        "version 1": row("memory/memory.usage_in_bytes", cpu_file="cpu/cpu.stat"),
+        "version 2": row("memory.current", cpu_file="cpu.stat"),
+    }
+)
+def test_manual_command_reads_the_files_of_the_containers_cgroup_version(case, cpu_file):
+    inventory = with_command_result(make_healthy_inventory(), cgroup.FIRST_READING, to_output(f"{case}:629145600"))
+    command = check_resource_usage(inventory).manual_command
+    assert command.endswith(f" cat /sys/fs/cgroup/{case} /sys/fs/cgroup/{cpu_file}")
+
+
 def test_usage_is_skipped_without_a_cgroup():
     assert check_resource_usage(make_healthy_inventory()).unmeasured_reason
