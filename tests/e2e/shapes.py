@@ -45,7 +45,12 @@ SHAPE_TITLES = {PROJECT_SHAPE: "zktui's manifest", TUTORIAL_SHAPE: "The Kubernet
 SHAPE_DESCRIPTIONS = {
     PROJECT_SHAPE: (
         "`manifests/zookeeper.yaml` has the [recommended settings](guides/deploy.md#recommended-settings). A pod is\n"
-        "Ready only while its server is up, so the PDB alone protects the quorum."
+        "Ready only while its server is up, so the PDB alone protects the quorum.\n\n"
+        "kubectl is faster. zktui evicts a member only after the node's other pods have left, and then waits until\n"
+        "that member has been back in sync for 10 s. Before it moves the leader, it also waits for DNS caches to\n"
+        "expire.\n\n"
+        "Default kazoo clients that list the pods' names lose sessions with either method.\n"
+        "[Configure clients](guides/clients.md) shows how to avoid that."
     ),
     TUTORIAL_SHAPE: (
         "This is the same manifest with the tutorial's `ruok` readiness probe, OrderedReady, a headless Service of\n"
@@ -53,7 +58,8 @@ SHAPE_DESCRIPTIONS = {
         "its server is up, and the PDB then allows the next eviction too early.\n\n"
         "As in the tutorial, the liveness probe also runs `echo ruok | nc`. Under load, that command can lose the\n"
         "reply, and the kubelet then restarts a healthy server. The figures include those restarts, which cause an\n"
-        "outage if they hit the leader or if another member is down. `zktui check` warns about such a probe."
+        "outage if they hit the leader or if another member is down. zktui reports such an outage, but cannot\n"
+        "prevent the restart. Run `zktui check` before a maintenance: it finds this probe and says how to fix it."
     ),
 }
 
