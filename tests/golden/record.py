@@ -88,6 +88,7 @@ class Recorder:
         return [member["node"] for member in wait_for_healthy(self.cluster)["members"] if member["role"] == "follower"]
 
     def record_runs(self):
+        self.run("maintain", self.cluster.find_member("leader")["node"], "--yes")
         self.run("maintain", self.list_follower_nodes()[0], "--yes")
         self.save_lease("finished")
         with self.start("maintain", self.list_follower_nodes()[0], "--hold", "600", "--keep-node"):
