@@ -41,6 +41,8 @@ _LIMIT_WAIT = 1.0
 """Seconds for which a configuration waits for the connection limits, so that `status` can report a low one."""
 _EVIDENCE_MARGIN = 0.5
 """Seconds by which a reply should arrive before the previous one is too old to be evidence."""
+_AT_ONCE = float("-inf")
+"""The due time of an extra poll, for a member that is new or whose container has changed."""
 
 
 class WatcherClient(Protocol):
@@ -57,7 +59,7 @@ class WatcherClient(Protocol):
 class _MemberSchedule:
     """A member's last report, and when its next requests are due."""
 
-    due: float = 0.0
+    due: float = _AT_ONCE
     detail_due: float = 0.0
     detail: MemberDetail | None = None
     report: MemberReport | None = None
@@ -214,23 +216,37 @@ class MemberWatcher:
         state.configs = {key: state.configs.get(key) or _ConfigSchedule() for key in keys}
 
         for ensemble, pods in ensembles:
-            for pod in pods:
-                self._start_poll_if_due(state, ensemble, pod, now)
+            self._start_polls_if_due(state, ensemble, pods, now)
             self._start_config_read_if_due(state, ensemble, pods, now)
 
-    def _start_poll_if_due(self, state: _WatchState, ensemble: Ensemble, pod: Pod, now: float) -> None:
-        member = state.members[pod.uid]
+    def _start_polls_if_due(self, state: _WatchState, ensemble: Ensemble, pods: Sequence[Pod], now: float) -> None:
+        """Poll all idle members as soon as the regular poll of one is due.
+
+        A late reply shows that a member pauses only if a peer has answered meanwhile. Members on schedules of their own
+        would drift apart after a restart or a slow reply, and short pauses would then go unnoticed.
+        """
+        idle: list[tuple[Pod, _MemberSchedule]] = []
+        for pod in pods:
+            member = state.members[pod.uid]
+            self._track_container(state, ensemble, pod, member)
+            if not member.absent and not state.is_polling(pod.uid):
+                idle.append((pod, member))
+
+        is_round_due = any(_AT_ONCE < member.due <= now for _, member in idle)
+        for pod, member in idle:
+            if is_round_due or member.due == _AT_ONCE:
+                member.due = now + self.interval
+                self._start_task(state, ("poll", pod.uid), self._poll(state, ensemble, pod, member))
+
+    def _track_container(self, state: _WatchState, ensemble: Ensemble, pod: Pod, member: _MemberSchedule) -> None:
         container_state = (pod.ready, pod.restarts, pod.status)
         if container_state != member.container_state:
             member.container_state = container_state
-            member.due = 0.0  # The server has died or come back, so poll at once.
+            member.due = _AT_ONCE  # The server has died or come back.
 
         member.absent = bool(not_running_reason(pod))
         if member.absent:
             self._report_absent(state, ensemble, pod, member)
-        elif member.due <= now and not state.is_polling(pod.uid):
-            member.due = now + self.interval
-            self._start_task(state, ("poll", pod.uid), self._poll(state, ensemble, pod, member))
 
     def _start_config_read_if_due(
         self, state: _WatchState, ensemble: Ensemble, pods: Sequence[Pod], now: float
@@ -249,7 +265,7 @@ class MemberWatcher:
     def _report_absent(self, state: _WatchState, ensemble: Ensemble, pod: Pod, member: _MemberSchedule) -> None:
         """Report a pod that is not running, once per distinct reason. It is polled as soon as it runs."""
         reason = not_running_reason(pod)
-        member.due = 0.0
+        member.due = _AT_ONCE
         if member.report is None or member.report.error != reason:
             member.detail = None
             member.detail_due = 0.0

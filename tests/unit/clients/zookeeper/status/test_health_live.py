@@ -60,12 +60,12 @@ class Harness:
         return Success((Pod("shop", "cart-7", "uid", phase="Running"),) if address == LEAKING_ADDRESS else (), 0.0)
 
     async def poll_forever(self, pod):
+        """Poll at each full second, because the UI polls all members together."""
         while True:
-            started_at = time.monotonic()
             outcome = await self.members.poll_for_display(self.view.ensemble, pod, detail=False)
             self.world.store.apply((PollResult(self.world.key, (outcome.report,), time.monotonic()),))
             self.problems = self._diagnose(self.monitor.update(self.world.store.get_view(), self.world.key))
-            await asyncio.sleep(max(0.0, started_at + 1.0 - time.monotonic()))
+            await asyncio.sleep(1.0 - time.monotonic() % 1.0)
 
     def _diagnose(self, healths):
         problems = diagnose_all(self.world.store.get_view(), healths=healths)[self.world.key]

@@ -43,6 +43,25 @@ async def test_slow_member_delays_no_other_and_has_one_poll_in_flight() -> None:
     assert all(1.5 <= b - a < 1.6 for a, b in pairwise(slow_times))
 
 
+async def test_member_is_polled_with_its_peers_again_after_a_slow_reply():
+    async with run_watcher() as harness:
+        harness.members.latency["zk-1"] = 1.3
+        await harness.clock.advance(0.5)
+        harness.members.latency["zk-1"] = 0.0
+        await harness.clock.advance(6.0)
+
+    assert harness.get_poll_times("zk-1")[-3:] == harness.get_poll_times("zk-0")[-3:]
+
+
+async def test_replaced_member_is_polled_with_its_peers():
+    async with run_watcher() as harness:
+        await harness.clock.advance(1.4)
+        harness.pods[0] = make_pod("zk-0", uid="reborn")
+        await harness.clock.advance(5.0)
+
+    assert harness.get_poll_times("zk-0")[-3:] == harness.get_poll_times("zk-1")[-3:]
+
+
 async def test_interval_can_be_changed_while_running() -> None:
     async with run_watcher() as harness:
         await harness.clock.advance(2.1)
