@@ -65,7 +65,7 @@ from zktui.operations.rollout.takeover import (
     Takeover,
     watch_restarts,
 )
-from zktui.operations.rollout.target import RolloutTarget
+from zktui.operations.rollout.target import RolloutTarget, describe_unchanged
 from zktui.operations.summary import ProgressEvent, ProgressKind
 from zktui.util.structs import replace
 from zktui.util.text import format_count, format_duration, join_names
@@ -199,7 +199,7 @@ class RollingUpdate:
 
         try:
             if self._should_stop():
-                raise RolloutAbortedError(AbortCause.REQUESTED, "Stop was requested. Nothing was changed")
+                raise RolloutAbortedError(AbortCause.REQUESTED, f"Stop was requested. {describe_unchanged(applied)}")
             async with self._monitor.reporting_causes(self._emit):
                 try:
                     return await self._roll_out(change, applied)

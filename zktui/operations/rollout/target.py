@@ -36,6 +36,11 @@ from zktui.operations.rollout.takeover import (
 from zktui.util.structs import replace
 
 
+def describe_unchanged(applied: ApplyResult | None) -> str:
+    """Say what a rollout that ends before its first patch has left alone. A deploy has applied its objects by then."""
+    return "Nothing was changed" if applied is None else "No member was restarted"
+
+
 class RolloutTarget:
     """Reads and patches the StatefulSet, and remembers what zktui expects it to contain."""
 
@@ -48,9 +53,11 @@ class RolloutTarget:
         """The StatefulSet as the server last returned it, including in replies to patches."""
         self.change: TemplateChange | None = None
         """None until the StatefulSet has been changed."""
+        self._applied: ApplyResult | None = None
 
     async def begin(self, change: Unstructured, applied: ApplyResult | None) -> Unstructured:
         """Apply the change with all members held, and return the StatefulSet as it was before."""
+        self._applied = applied
         original = await self._read_original()
         self.document = original
 
@@ -82,8 +89,8 @@ class RolloutTarget:
         ensemble = self._ensemble
         reply = await self._objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
         if not isinstance(reply, Success):
-            message = f"Cannot read StatefulSet {ensemble.name}: {failure_reason(reply)}. It was not changed"
-            raise RolloutAbortedError(AbortCause.READ_FAILED, message)
+            message = f"Cannot read StatefulSet {ensemble.name}: {failure_reason(reply)}"
+            raise RolloutAbortedError(AbortCause.READ_FAILED, f"{message}. {describe_unchanged(self._applied)}")
         return reply.value
 
     async def refresh_document(self) -> bool:
@@ -104,7 +111,7 @@ class RolloutTarget:
         body = merge_patches(patch, {"metadata": {"uid": ensemble.statefulset.uid}})
         reply = await client.patch(STATEFULSETS, ensemble.namespace, ensemble.name, body)
         if isinstance(reply, Rejection):
-            unchanged_note = ". Nothing was changed" if self.partition is None else ""
+            unchanged_note = f". {describe_unchanged(self._applied)}" if self.change is None else ""
             message = f"The API server rejected the patch: {reply.message.rstrip('.')}{unchanged_note}"
             raise RolloutAbortedError(AbortCause.PATCH_REJECTED, message, forbidden=reply.is_forbidden)
 

@@ -98,6 +98,29 @@ async def test_unreadable_statefulset_is_not_changed(monkeypatch):
     sim = RolloutSimulator()
     result, _ = await run_rollout(sim)
     assert (result.cause, result.forbidden, sim.patches) == (AbortCause.READ_FAILED, False, [])
+    assert "Nothing was changed" in result.message
+
+
+@pytest.mark.parametrize(
+    ("failing_request", "cause"),
+    [(None, AbortCause.REQUESTED), ("read", AbortCause.READ_FAILED), ("patch", AbortCause.PATCH_REJECTED)],
+)
+async def test_early_end_of_a_deploy_does_not_deny_the_applied_change(monkeypatch, failing_request, cause):
+    async def fail(*_):
+        return reject(403)
+
+    if failing_request is not None:
+        monkeypatch.setattr(_FakeDynamicClient, failing_request, fail)
+    sim = RolloutSimulator()
+    update = RollingUpdate(
+        sim.make_ensemble(), sim.make_clients(), lambda _: None, should_stop=lambda: cause is AbortCause.REQUESTED
+    )
+    applied = ApplyResult("statefulset.apps/zk", {}, ApplyStatus.CONFIGURED, replaces_members=True)
+
+    result = await update.run(change=None, applied=applied)
+
+    assert (result.cause, result.changed) == (cause, True)
+    assert "No member was restarted" in result.message
 
 
 async def test_resume_under_on_delete_sends_no_patch():
