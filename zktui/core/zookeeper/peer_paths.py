@@ -100,6 +100,8 @@ class PathResult(Struct, frozen=True):
     """Why the latest attempt proved nothing, if this is the failure of an earlier one."""
     missing_service: str | None = None
     """The headless Service above the name, if the API server answered that it does not exist."""
+    is_dns_lag: bool = False
+    """Whether the path failed only by the name of a pod so new that DNS caches may not have its address yet."""
 
 
 PathResults = Mapping[PeerPath, PathResult]

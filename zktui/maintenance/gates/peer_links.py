@@ -145,7 +145,9 @@ def _build_finding(
     if retry_error := snapshot.paths[failures[0]].retry_error:
         rest += f". The test could not be repeated ({retry_error})"
     remedy = "Check the NetworkPolicies and firewalls between the members"
-    if failures[0].kind is PathKind.NAME:
+    if all(snapshot.paths[path].is_dns_lag for path in failures):
+        remedy = "Wait until the DNS caches expire"
+    elif failures[0].kind is PathKind.NAME:
         remedy = "Check the members' Services and the cluster's DNS"
     return Finding(level, f"{outlook}: {'; '.join(named)}{rest}", remedy, PEER_CONNECTIONS_CODE)
 

@@ -28,7 +28,7 @@ from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency
 from zktui.maintenance.snapshot.dependencies import Restart, list_dependencies
 from zktui.maintenance.snapshot.node_filters import node_affinity_reason, volume_binding_reason
-from zktui.maintenance.snapshot.paths import has_new_address
+from zktui.maintenance.snapshot.paths import has_new_address, ignore_dns_lag
 from zktui.maintenance.snapshot.restart_facts import RestartFacts
 from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
 from zktui.util.structs import replace
@@ -53,7 +53,7 @@ def check_restart_facts(
     acknowledged: Collection[str] = (),
 ) -> tuple[Finding, ...]:
     """Return the findings about restarting these members in this order, and a note on what could not be checked."""
-    snapshot = facts.add_to(snapshot)
+    snapshot = ignore_dns_lag(facts.add_to(snapshot))  # The quorum gate waits for it to end.
     up = _list_up(snapshot, ensemble, pods)
     admissions = list_admissions(snapshot, ensemble, facts, up, restart)
     stops = list(_iter_stops(snapshot, ensemble, pods, restart))

@@ -11,6 +11,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.peer_paths import (
     PathKind,
     PathResult,
+    PathResults,
     PathStatus,
     PathTrial,
     PeerPath,
@@ -132,12 +133,44 @@ async def try_paths(
     See `SnapshotScope` for `moving_nodes`.
     """
     pods = snapshot.get_member_pods(ensemble)
-    trial = PathTrial(paths, pods, moving_nodes)
+    outcomes = await _run_trial(members, ensemble, pods, PathTrial(paths, pods, moving_nodes), snapshot.paths)
+    results = keep_failures(snapshot.paths, outcomes)
+
+    named_pods = [pod for pod in pods if moving_nodes is not None and pod.node not in moving_nodes]
+    suspects = _list_failures_by_new_names(snapshot, named_pods, results)
+    without_names = await _run_trial(members, ensemble, pods, PathTrial(suspects, pods, moving_nodes=None))
+    for path, result in without_names.items():
+        if result.status is PathStatus.OPEN:
+            results[path] = replace(results[path], is_dns_lag=True)
+
+    was_open = {path for path, result in snapshot.paths.items() if result.was_open or result.status is PathStatus.OPEN}
+    return {path: replace(result, at=clock.now(), was_open=path in was_open) for path, result in results.items()}
+
+
+async def _run_trial(
+    members: MemberClient,
+    ensemble: Ensemble,
+    pods: Sequence[Pod],
+    trial: PathTrial,
+    other_paths: Iterable[PeerPath] = (),
+) -> dict[PeerPath, PathResult]:
     requests = [members.try_paths(ensemble, pod, attempts) for pod in pods if (attempts := trial.list_attempts(pod))]
     outcomes: dict[PeerPath, PathResult] = {}
     for reply in await asyncio.gather(*requests):
         outcomes.update(reply)
+    return trial.judge(outcomes, other_paths)
 
-    results = keep_failures(snapshot.paths, trial.judge(outcomes, other_paths=snapshot.paths))
-    was_open = {path for path, result in snapshot.paths.items() if result.was_open or result.status is PathStatus.OPEN}
-    return {path: replace(result, at=clock.now(), was_open=path in was_open) for path, result in results.items()}
+
+def _list_failures_by_new_names(
+    snapshot: ClusterSnapshot, targets: Iterable[Pod], results: PathResults
+) -> list[PeerPath]:
+    """Return the failed paths that use the name of one of the targets, if that pod has a new address."""
+    new_pods = {pod.key: pod for pod in targets if pod.ip and has_new_address(snapshot, pod)}
+    failed = (path for path, result in results.items() if result.status is PathStatus.FAILED)
+    return [path for path in failed if path.target.pod in new_pods and path.uses_pod_name(new_pods[path.target.pod])]
+
+
+def ignore_dns_lag(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+    """Count the paths as open that will be so once the DNS caches have expired."""
+    lagging = {path: PathResult(PathStatus.OPEN) for path, result in snapshot.paths.items() if result.is_dns_lag}
+    return replace(snapshot, paths={**snapshot.paths, **lagging})

@@ -145,6 +145,21 @@ def test_closed_gate_has_no_override_and_only_waits_while_an_address_is_new(age,
     assert (gate.status, gate.final) == (status, True)
 
 
+def test_dns_lag_is_no_finding_but_the_gate_waits_for_it():
+    case = failing(THREE.pod("zk-2", created_at=TIMESTAMP - 20), "zk-1 to zk-2 quorum")
+    paths = {
+        path: replace(result, is_dns_lag=result.status is PathStatus.FAILED)
+        for path, result in case.snapshot.paths.items()
+    }
+    lagging = case.also_read(paths=paths)
+
+    gate = find_gate(lagging)
+
+    assert (summarize(review(case)), summarize(review(lagging))) == (STOP, [])
+    assert gate.status is GateStatus.WAITING
+    assert gate.remedy.startswith("Wait until the DNS caches expire")
+
+
 SCRIPTS, PASSWORD = RequiredObject("ConfigMap", "scripts"), RequiredObject("Secret", "password")
 SERVER = Container("zookeeper", required_objects=(PASSWORD,))
 NEEDY_SPEC = replace(MEMBER_SPEC, containers=(SERVER,), required_objects=(SCRIPTS, PASSWORD))

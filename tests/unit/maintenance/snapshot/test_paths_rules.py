@@ -101,6 +101,30 @@ async def test_deleted_service_fails_the_names_under_it_and_one_address_family_i
     assert failed == {path for path in LOOKUPS if path.target.pod.name in ("zk-0", "zk-1")}
 
 
+POD_NAME, ADDRESSES = f"zk-0.{SERVICE}", {"10.0.0.1", "fd00::1"}
+
+
+@for_each(
+    {
+        "new pod fails only by its name": row(age=59, failing_hosts={POD_NAME}, lagging=TO_ZK_0),
+        "name of a pod a minute old must work": row(age=60, failing_hosts={POD_NAME}, lagging=set()),
+        "firewall also blocks the addresses": row(age=5, failing_hosts={POD_NAME, *ADDRESSES}, lagging=LOOKUPS),
+        "deleted Service fails the lookups": row(age=5, failing_hosts={POD_NAME, SERVICE}, lagging=ALL - LOOKUPS),
+    }
+)
+async def test_failure_is_dns_lag_if_a_new_pod_is_reached_without_its_name(age, failing_hosts, lagging):
+    case = NAMED.pod("zk-0", created_at=TIMESTAMP - age)
+
+    async def attempt(_ensemble, _pod, paths):
+        return {path: PathResult(PathStatus.FAILED) if path.host in failing_hosts else OPEN_PATH for path in paths}
+
+    members = AsyncMock(try_paths=attempt)
+    results = await try_paths(members, FakeClock(NOW), case.snapshot, case.ensemble, [*ALL], moving_nodes=())
+
+    assert {results[path].status for path in TO_ZK_0} == {PathStatus.FAILED}
+    assert {path for path, result in results.items() if result.is_dns_lag} == lagging & TO_ZK_0
+
+
 @pytest.mark.parametrize(
     ("host", "looked_up"),
     [
