@@ -11,7 +11,6 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.peer_paths import (
     PathKind,
     PathResult,
-    PathResults,
     PathStatus,
     PathTrial,
     PeerPath,
@@ -135,14 +134,6 @@ async def try_paths(
     pods = snapshot.get_member_pods(ensemble)
     outcomes = await _run_trial(members, ensemble, pods, PathTrial(paths, pods, moving_nodes), snapshot.paths)
     results = keep_failures(snapshot.paths, outcomes)
-
-    named_pods = [pod for pod in pods if moving_nodes is not None and pod.node not in moving_nodes]
-    suspects = _list_failures_by_new_names(snapshot, named_pods, results)
-    without_names = await _run_trial(members, ensemble, pods, PathTrial(suspects, pods, moving_nodes=None))
-    for path, result in without_names.items():
-        if result.status is PathStatus.OPEN:
-            results[path] = replace(results[path], is_dns_lag=True)
-
     was_open = {path for path, result in snapshot.paths.items() if result.was_open or result.status is PathStatus.OPEN}
     return {path: replace(result, at=clock.now(), was_open=path in was_open) for path, result in results.items()}
 
@@ -161,13 +152,28 @@ async def _run_trial(
     return trial.judge(outcomes, other_paths)
 
 
-def _list_failures_by_new_names(
-    snapshot: ClusterSnapshot, targets: Iterable[Pod], results: PathResults
-) -> list[PeerPath]:
-    """Return the failed paths that use the name of one of the targets, if that pod has a new address."""
-    new_pods = {pod.key: pod for pod in targets if pod.ip and has_new_address(snapshot, pod)}
-    failed = (path for path, result in results.items() if result.status is PathStatus.FAILED)
-    return [path for path in failed if path.target.pod in new_pods and path.uses_pod_name(new_pods[path.target.pod])]
+async def mark_dns_lag(
+    members: MemberClient, snapshot: ClusterSnapshot, ensemble: Ensemble, *, moving_nodes: Collection[str] | None
+) -> dict[PeerPath, PathResult]:
+    """Return the snapshot's results, after testing the failed paths to new pods again without the pods' names.
+
+    Only a review needs this. A run waits in either case, and a second timeout would delay its other reads.
+    """
+    pods = snapshot.get_member_pods(ensemble)
+    looked_up = (pod for pod in pods if moving_nodes is not None and pod.node not in moving_nodes)
+    new_pods = {pod.key: pod for pod in looked_up if pod.ip and has_new_address(snapshot, pod)}
+
+    def may_be_lag(path: PeerPath) -> bool:
+        target = new_pods.get(path.target.pod)
+        return target is not None and path.uses_pod_name(target)
+
+    results = dict(snapshot.paths)
+    failed = [path for path, result in results.items() if result.status is PathStatus.FAILED and not result.is_dns_lag]
+    trial = PathTrial(filter(may_be_lag, failed), pods, moving_nodes=None)
+    for path, outcome in (await _run_trial(members, ensemble, pods, trial)).items():
+        if outcome.status is PathStatus.OPEN:
+            results[path] = replace(results[path], is_dns_lag=True)
+    return results
 
 
 def ignore_dns_lag(snapshot: ClusterSnapshot) -> ClusterSnapshot:

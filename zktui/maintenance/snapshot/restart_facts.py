@@ -27,7 +27,7 @@ from zktui.maintenance.snapshot.admission import NO_CHANGE, Admission, Admission
 from zktui.maintenance.snapshot.certificates import check_certificates
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency, Observation, gather_by_key
 from zktui.maintenance.snapshot.dependencies import find_failed_mounts, refresh_dependencies
-from zktui.maintenance.snapshot.paths import list_due, list_paths, try_paths
+from zktui.maintenance.snapshot.paths import list_due, list_paths, mark_dns_lag, try_paths
 from zktui.maintenance.snapshot.server_files import check_server_files, find_changed_config_maps
 from zktui.util.structs import replace
 
@@ -109,6 +109,13 @@ async def read_restart_facts(
 
     due_paths = list_due(snapshot, list_paths(snapshot, ensemble), clients.clock.now())
 
+    async def test_paths() -> PathResults:
+        tried = await try_paths(
+            clients.members, clients.clock, snapshot, ensemble, due_paths, moving_nodes=moving_nodes
+        )
+        tested = replace(snapshot, paths={**snapshot.paths, **tried})
+        return await mark_dns_lag(clients.members, tested, ensemble, moving_nodes=moving_nodes)
+
     async def inspect_containers() -> RestartFacts:
         return known or await _inspect_containers(clients, snapshot, ensemble, acknowledged)
 
@@ -119,7 +126,7 @@ async def read_restart_facts(
 
     storage, paths, dependencies, containers, admissions = await asyncio.gather(
         refresh_storage(clients.members, clients.clock, snapshot, (ensemble,), max_age),
-        try_paths(clients.members, clients.clock, snapshot, ensemble, due_paths, moving_nodes=moving_nodes),
+        test_paths(),
         refresh_dependencies(clients.cluster, clients.clock, snapshot, (ensemble,), max_age),
         inspect_containers(),
         read_admissions(),
@@ -127,7 +134,7 @@ async def read_restart_facts(
     failed_mounts = await find_failed_mounts(clients.objects, replace(snapshot, dependencies=dependencies), ensemble)
     return RestartFacts(
         storage=storage,
-        paths={**snapshot.paths, **paths},
+        paths=paths,
         dependencies=dependencies,
         findings=containers.findings,
         failed_mounts=failed_mounts,

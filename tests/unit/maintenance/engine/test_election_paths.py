@@ -66,6 +66,26 @@ async def test_path_that_times_out_does_not_restart_the_stabilization_period(har
     assert len(waits) == 2 and max(waits) < 15
 
 
+async def test_run_starts_while_dns_has_a_members_old_address_and_evicts_only_afterwards(harness, monkeypatch):
+    harness.world.find_pod("zk-2").created_at = harness.world.timestamp
+    stale_hosts = {"zk-2"}
+
+    def try_path(path):
+        is_stale = path.kind is not PathKind.NAME and path.host.partition(".")[0] in stale_hosts
+        return PathResult(PathStatus.FAILED, "timed out") if is_stale else PathResult(PathStatus.OPEN)
+
+    monkeypatch.setattr(harness.world, "try_path", try_path)
+    node = harness.world.find_pod("zk-0").node
+    assert "peer-connections" not in {finding.code for finding in (await review(harness, node)).list_findings()}
+
+    await start_run(harness, (node,))
+    await harness.run_until_complete(harness.clock.sleep(30))
+    assert list_member_evictions(harness) == []
+
+    stale_hosts.clear()
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+
+
 async def test_names_that_an_evicted_pod_served_hold_the_member(harness):
     harness.cluster.on_evict = lambda _: harness.world.lose_paths(PathKind.NAME)
     await wait_for_shortage(harness, await start_run(harness, ("node-1",)))

@@ -9,7 +9,7 @@ from tests.unit.clocks import FakeClock
 from tests.unit.maintenance.cases import FAILED, NOW, OPEN_PATH, THREE, TIMESTAMP, UNREAD, with_paths
 from zktui.core.inspection.member_storage import NO_EXEC_REASON
 from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus
-from zktui.maintenance.snapshot.paths import PATH_MAX_AGE, list_due_in_scope, try_paths
+from zktui.maintenance.snapshot.paths import PATH_MAX_AGE, list_due_in_scope, mark_dns_lag, try_paths
 
 TRIED = with_paths(THREE).scoped(storage_max_age=5)
 UNTRIED, OLD = TRIED.read("paths", UNREAD), TRIED.read("paths", {"at": NOW - PATH_MAX_AGE})
@@ -119,7 +119,9 @@ async def test_failure_is_dns_lag_if_a_new_pod_is_reached_without_its_name(age, 
         return {path: PathResult(PathStatus.FAILED) if path.host in failing_hosts else OPEN_PATH for path in paths}
 
     members = AsyncMock(try_paths=attempt)
-    results = await try_paths(members, FakeClock(NOW), case.snapshot, case.ensemble, [*ALL], moving_nodes=())
+    tried = await try_paths(members, FakeClock(NOW), case.snapshot, case.ensemble, [*ALL], moving_nodes=())
+
+    results = await mark_dns_lag(members, case.also_read(paths=tried).snapshot, case.ensemble, moving_nodes=())
 
     assert {results[path].status for path in TO_ZK_0} == {PathStatus.FAILED}
     assert {path for path, result in results.items() if result.is_dns_lag} == lagging & TO_ZK_0
