@@ -15,9 +15,9 @@ from zktui.maintenance.gates.quorum_rule import list_remaining_members
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.dependencies import is_service_missing
-from zktui.maintenance.snapshot.paths import list_paths
+from zktui.maintenance.snapshot.paths import has_new_address, list_paths
 from zktui.util.structs import replace
-from zktui.util.text import format_count
+from zktui.util.text import format_count, join_names
 
 PEER_CONNECTIONS_CODE = "peer-connections"
 MAX_NAMED_PAIRS = 2
@@ -128,6 +128,22 @@ def find_link_warning(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Finding 
     return _build_finding(FindingLevel.WARN, snapshot, outlook, failures) if failures else None
 
 
+def explain_dns_lag(snapshot: ClusterSnapshot, ensemble: Ensemble, stop: Finding) -> Finding:
+    """Return the stop, with DNS caches as its likely cause if only paths to new pods fail."""
+    pods = snapshot.get_member_pods(ensemble)
+    if any(is_service_missing(snapshot, pod) for pod in pods):
+        return stop
+
+    targets = {path.target.pod for path in list_failures(list_paths(snapshot, ensemble), snapshot.paths)}
+    unreached = [pod for pod in pods if pod.key in targets]
+    if not unreached or not all(has_new_address(snapshot, pod) for pod in unreached):
+        return stop
+
+    names = join_names(pod.name for pod in unreached)
+    text = f"{stop.text}. DNS caches may not have the new address of {names} yet"
+    return Finding(stop.level, text, "Wait until the DNS caches expire", stop.code)
+
+
 def _build_finding(
     level: FindingLevel, snapshot: ClusterSnapshot, outlook: str, failures: Sequence[PeerPath]
 ) -> Finding:
@@ -145,9 +161,7 @@ def _build_finding(
     if retry_error := snapshot.paths[failures[0]].retry_error:
         rest += f". The test could not be repeated ({retry_error})"
     remedy = "Check the NetworkPolicies and firewalls between the members"
-    if all(snapshot.paths[path].is_dns_lag for path in failures):
-        remedy = "Wait until the DNS caches expire"
-    elif failures[0].kind is PathKind.NAME:
+    if failures[0].kind is PathKind.NAME:
         remedy = "Check the members' Services and the cluster's DNS"
     return Finding(level, f"{outlook}: {'; '.join(named)}{rest}", remedy, PEER_CONNECTIONS_CODE)
 

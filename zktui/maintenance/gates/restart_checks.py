@@ -12,7 +12,7 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member
 from zktui.maintenance.gates.data_loss import check_data_dirs_known, check_data_loss
 from zktui.maintenance.gates.disk_space import DISK_SPACE_CODE, find_disk_stop, find_disk_warning
 from zktui.maintenance.gates.member_health import find_data_stop, list_health_warnings
-from zktui.maintenance.gates.peer_links import PEER_CONNECTIONS_CODE, find_link_stop, find_link_warning
+from zktui.maintenance.gates.peer_links import PEER_CONNECTIONS_CODE, explain_dns_lag, find_link_stop, find_link_warning
 from zktui.maintenance.gates.quorum_rule import is_possibly_serving
 from zktui.maintenance.gates.replacement import (
     POD_REJECTED_CODE,
@@ -90,13 +90,12 @@ def find_restart_gate(
         return None
 
     status = GateStatus.BLOCKED
-    evidence = stop.text
-    new_pods = [other.name for other in snapshot.get_member_pods(ensemble) if has_new_address(snapshot, other)]
-    if stop.code == PEER_CONNECTIONS_CODE and new_pods:
+    has_new_pod = any(has_new_address(snapshot, other) for other in snapshot.get_member_pods(ensemble))
+    if stop.code == PEER_CONNECTIONS_CODE and has_new_pod:
         status = GateStatus.WAITING
-        evidence += f". DNS caches may not have the new address of {join_names(new_pods)} yet"
+        stop = explain_dns_lag(snapshot, ensemble, stop)
     remedy = _add_acceptance(stop, "start again with")
-    return Gate(GateName.QUORUM, status, evidence, snapshot.at, remedy=remedy, final=True)
+    return Gate(GateName.QUORUM, status, stop.text, snapshot.at, remedy=remedy, final=True)
 
 
 def _iter_stops(

@@ -39,6 +39,7 @@ from zktui.maintenance.snapshot.restart_facts import RestartFacts
 STOP, WARN = ["stop peer-connections"], ["warn peer-connections"]
 UNCHECKED = ["info storage-unchecked"]
 HEAVY_ZK_1 = with_weights(FIVE, 1, 5, 1, 1, 1)
+NEW_ZK_2 = THREE.pod("zk-2", created_at=TIMESTAMP - 20, subdomain="zk-hs")
 
 
 def failing(case, *paths, **result):
@@ -146,7 +147,7 @@ def test_closed_gate_has_no_override_and_only_waits_while_an_address_is_new(age,
 
 
 def test_dns_lag_is_no_finding_but_the_gate_waits_for_it():
-    case = failing(THREE.pod("zk-2", created_at=TIMESTAMP - 20), "zk-1 to zk-2 quorum")
+    case = failing(NEW_ZK_2, "zk-1 to zk-2 quorum")
     paths = {
         path: replace(result, is_dns_lag=result.status is PathStatus.FAILED)
         for path, result in case.snapshot.paths.items()
@@ -157,17 +158,40 @@ def test_dns_lag_is_no_finding_but_the_gate_waits_for_it():
 
     assert (summarize(review(case)), summarize(review(lagging))) == (STOP, [])
     assert gate.status is GateStatus.WAITING
-    assert gate.remedy.startswith("Wait until the DNS caches expire")
 
 
+HEADLESS_SERVICE = RequiredObject("Service", "zk-hs")
 SCRIPTS, PASSWORD = RequiredObject("ConfigMap", "scripts"), RequiredObject("Secret", "password")
-SERVER = Container("zookeeper", required_objects=(PASSWORD,))
-NEEDY_SPEC = replace(MEMBER_SPEC, containers=(SERVER,), required_objects=(SCRIPTS, PASSWORD))
-MISSING = ["stop missing-dependency"]
 
 
 def lacking(case, required=SCRIPTS, **outcome):
     return case.also_read(dependencies={("default", required): Observation(NOW, **outcome or {"value": False})})
+
+
+@for_each(
+    {
+        "only the new pod is not reached": (failing(NEW_ZK_2, "zk-1 to zk-2 quorum"), "Wait until the DNS caches"),
+        "old pod is not reached": (failing(NEW_ZK_2, "zk-2 to zk-1 election"), "Check the NetworkPolicies"),
+        "old and new pod are not reached": (
+            failing(NEW_ZK_2, "zk-2 to zk-1 election", "zk-1 to zk-2 quorum"),
+            "Check the NetworkPolicies",
+        ),
+        "headless Service is missing": (
+            lacking(failing(NEW_ZK_2, "zk-1 to zk-2 name"), HEADLESS_SERVICE),
+            "Restore the Service",
+        ),
+    }
+)
+def test_gate_blames_dns_caches_only_if_they_explain_every_failure(case, expected):
+    gate = find_gate(case)
+
+    assert gate.remedy.startswith(expected)
+    assert ("the new address of zk-2" in gate.evidence) == expected.startswith("Wait")
+
+
+SERVER = Container("zookeeper", required_objects=(PASSWORD,))
+NEEDY_SPEC = replace(MEMBER_SPEC, containers=(SERVER,), required_objects=(SCRIPTS, PASSWORD))
+MISSING = ["stop missing-dependency"]
 
 
 IN_TEMPLATE, IN_PODS = THREE.statefulset(template=NEEDY_SPEC), THREE.members(spec=NEEDY_SPEC)
