@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
-RELEASE = "ca7e9112"
-"""The last release, 0.5.0."""
+RELEASE = "a2f4759d"
+"""The last release, 0.6.0."""
+RELEASE_WITH_EARLY_CORDONS = "ca7e9112"
+"""Release 0.5.0, the last that cordons nodes before their turn."""
 RELEASE_WITHOUT_LOAD = "a029e5f4"
 """Release 0.4.0, the last that does not collect load figures."""
 FIRST_RELEASE_WITH_CHECKS = "97c2fd1a"

@@ -19,6 +19,7 @@ from tests.golden.samples import (
     V0_3,
     V0_4,
     V0_5,
+    V0_6,
     read_object,
     read_unfinished_drill,
 )
@@ -53,13 +54,22 @@ from zktui.znodes.transfer.export_format import encode_record
 
 STATE = "state/zktui"
 CONFIG = "config/zktui/config.toml"
-UNDONE_EDITS = ("20261225-224000", "20261227-132650", "20261229-183549", "20261231-164728", "20270102-002745")
+UNDONE_EDITS = (
+    "20261225-224000",
+    "20261227-132650",
+    "20261229-183549",
+    "20261231-164728",
+    "20270102-002745",
+    "20270104-153649",
+)
 JOURNALS = [
     file
     for file in (*STORED.rglob("*.jsonl"), *V1_JOURNALS.glob("*.jsonl"))
     if ".report" not in file.name and file.parent.name not in ("exports", "znodes")
 ]
-for_each_release = pytest.mark.parametrize("release", [V0_1, V0_2, V0_3, V0_4, V0_5], ids=lambda release: release.name)
+for_each_release = pytest.mark.parametrize(
+    "release", [V0_1, V0_2, V0_3, V0_4, V0_5, V0_6], ids=lambda release: release.name
+)
 
 
 def load(file):
@@ -188,7 +198,7 @@ def assert_record_is_read(stored):
     assert restrict(actual, stored) == {key: value for key, value in stored.items() if key != "v"}
 
 
-@for_each_file(JOURNALS, 100)
+@for_each_file(JOURNALS, 131)
 def test_journal(file):
     events = read_journal(file)
     assert list(map(to_json, events)) == load(file)
@@ -260,6 +270,23 @@ def locate_printed_report(release, run, name):
         locate_printed_report(V0_5, "20270102-002329-d645", "agents-killed"),
         locate_printed_report(V0_5, "20270102-002430-4167", "batch-killed"),
         locate_printed_report(V0_5, "20270102-002809-edb3", "replace-killed"),
+        locate_saved_report(V0_6, "20270104-153008-44e1", "leader"),
+        locate_saved_report(V0_6, "20270104-153037-ae98", "finished"),
+        locate_saved_report(V0_6, "20270104-153106-ec06", "resumed"),
+        locate_saved_report(V0_6, "20270104-153136-ade5", "exec-resumed"),
+        locate_saved_report(V0_6, "20270104-153203-4e76", "exec-aborted"),
+        locate_saved_report(V0_6, "20270104-153250-dd16", "checks-resumed"),
+        locate_saved_report(V0_6, "20270104-153320-0118", "agents-resumed"),
+        locate_saved_report(V0_6, "20270104-153411-7e65", "batch-resumed"),
+        locate_saved_report(V0_6, "20270104-153700-cc17", "replace-resumed"),
+        locate_printed_report(V0_6, "20270104-153106-ec06", "unfinished"),
+        locate_printed_report(V0_6, "20270104-153136-ade5", "exec-killed"),
+        locate_printed_report(V0_6, "20270104-153203-4e76", "exec-failed"),
+        locate_printed_report(V0_6, "20270104-153223-ef1f", "exec-stopped"),
+        locate_printed_report(V0_6, "20270104-153250-dd16", "checks-killed"),
+        locate_printed_report(V0_6, "20270104-153320-0118", "agents-killed"),
+        locate_printed_report(V0_6, "20270104-153411-7e65", "batch-killed"),
+        locate_printed_report(V0_6, "20270104-153700-cc17", "replace-killed"),
     ],
 )
 def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsys):
@@ -279,7 +306,7 @@ def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsy
     assert print_report("text").splitlines()[0] == report.with_suffix(".md").read_text("utf-8").splitlines()[0]
 
 
-@for_each_file(STORED.rglob("lease-*.json"), 53)
+@for_each_file(STORED.rglob("lease-*.json"), 68)
 def test_lease(file):
     (stored,) = load(file)
     del stored["metadata"]["creationTimestamp"]  # The API server owns it.
@@ -291,7 +318,7 @@ def test_lease(file):
     assert parse_operation_kind(lease.holder) is kinds.get(file.stem)
 
 
-@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5], ids=lambda release: release.name)
+@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5, V0_6], ids=lambda release: release.name)
 def test_lease_history(release):
     lease = read_object(LEASES, release / "cluster/lease-checks-killed.json")
     stored = json.loads(lease.annotations[HISTORY_ANNOTATION])
@@ -321,6 +348,13 @@ def test_lease_history(release):
         ("0.5.0/cluster/node-agents-killed.json", "20270102-002329-d645", True),
         ("0.5.0/cluster/node-batch-killed.json", "20270102-002430-4167", False),
         ("0.5.0/cluster/node-replace-killed.json", "20270102-002809-edb3", False),
+        ("0.6.0/cluster/node-cordoned.json", "20270104-153106-ec06", True),
+        ("0.6.0/cluster/node-exec-killed.json", "20270104-153136-ade5", True),
+        ("0.6.0/cluster/node-exec-failed.json", "20270104-153203-4e76", False),
+        ("0.6.0/cluster/node-checks-killed.json", "20270104-153250-dd16", True),
+        ("0.6.0/cluster/node-agents-killed.json", "20270104-153320-0118", True),
+        ("0.6.0/cluster/node-batch-killed.json", "20270104-153411-7e65", False),
+        ("0.6.0/cluster/node-replace-killed.json", "20270104-153700-cc17", False),
     ],
 )
 def test_cordoned_node(file, run, keep_node):
@@ -363,14 +397,14 @@ def test_storage_drill(release, tmp_path):
     assert list_unfinished_drills(release / STATE, STORED_CLUSTER) == ()
 
 
-@for_each_file([*RELEASED_DIR.glob("exports/*"), *STORED.glob("*/exports/*")], 7)
+@for_each_file([*RELEASED_DIR.glob("exports/*"), *STORED.glob("*/exports/*")], 8)
 def test_znode_export(file):
     _header, *stored, _end = load(file)
     with load_export(str(file)) as records:
         assert [encode_record(records.get(row["path"])) for row in stored] == stored
 
 
-@for_each_file([*RELEASED_DIR.glob("znodes/*.jsonl"), *STORED.rglob("znodes/*.jsonl")], 40)
+@for_each_file([*RELEASED_DIR.glob("znodes/*.jsonl"), *STORED.rglob("znodes/*.jsonl")], 46)
 def test_znode_undo_file(file):
     header, *rows = load(file)
     (backup,) = (backup for backup in list_backups(file.parents[1]) if backup.file == file)
@@ -408,8 +442,8 @@ def test_configuration(release):
 
 @pytest.mark.parametrize(
     ("release", "bookmark", "lesson"),
-    [(V0_1, "/aaa", 2), (V0_2, "/app", 3), (V0_3, "/app", 1), (V0_4, "/app", 1), (V0_5, "/app", 1)],
-    ids=[V0_1.name, V0_2.name, V0_3.name, V0_4.name, V0_5.name],
+    [(V0_1, "/aaa", 2), (V0_2, "/app", 3), (V0_3, "/app", 1), (V0_4, "/app", 1), (V0_5, "/app", 1), (V0_6, "/app", 1)],
+    ids=[V0_1.name, V0_2.name, V0_3.name, V0_4.name, V0_5.name, V0_6.name],
 )
 async def test_bookmarks_theme_and_lesson(release, bookmark, lesson, tmp_path):
     folder = shutil.copytree(release / STATE, tmp_path / "zktui")

@@ -6,7 +6,7 @@ import shutil
 import pytest
 from msgspec.structs import replace
 
-from tests.golden.samples import STORED_CLUSTER, V0_2, V0_3, V0_4, V0_5, read_object
+from tests.golden.samples import STORED_CLUSTER, V0_2, V0_3, V0_4, V0_5, V0_6, read_object
 from tests.unit.maintenance.engine.helpers import wait_for_run_end
 from tests.unit.maintenance.engine.work_helpers import (
     advance_time,
@@ -32,7 +32,8 @@ from zktui.maintenance.state.exec_process import ShellLauncher
 
 HOLDER = "operator@workstation/1"
 WORDING_KEYS = ("message", "next", "byHand")
-for_each_release = pytest.mark.parametrize("release", [V0_2, V0_3, V0_4, V0_5], ids=lambda release: release.name)
+for_each_release = pytest.mark.parametrize("release", [V0_2, V0_3, V0_4, V0_5, V0_6], ids=lambda release: release.name)
+since_0_5 = pytest.mark.parametrize("release", [V0_5, V0_6], ids=lambda release: release.name)
 
 
 def read_stored_run(release, name):
@@ -147,7 +148,7 @@ async def test_failed_run_retries_the_stored_command(release, tmp_path, capsys):
     assert started == {(node, 2): f"./patch-node.sh {node}"}
 
 
-@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5], ids=lambda release: release.name)
+@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5, V0_6], ids=lambda release: release.name)
 async def test_killed_run_checks_the_workload_that_it_evicted(release, tmp_path, capsys):
     harness = restore_cluster(release, "checks-killed", tmp_path)
     _, node = read_stored_run(release, "checks-killed")
@@ -158,9 +159,10 @@ async def test_killed_run_checks_the_workload_that_it_evicted(release, tmp_path,
     assert "ReplicaSet apps/web has 0 of 1 Ready pods" in engine.run.message
 
 
-async def test_killed_run_waits_for_the_daemonset_that_it_recorded(tmp_path):
-    harness = restore_cluster(V0_5, "agents-killed", tmp_path)
-    _, node = read_stored_run(V0_5, "agents-killed")
+@since_0_5
+async def test_killed_run_waits_for_the_daemonset_that_it_recorded(release, tmp_path):
+    harness = restore_cluster(release, "agents-killed", tmp_path)
+    _, node = read_stored_run(release, "agents-killed")
     reboot(harness, node)
 
     engine = await resume(harness)
@@ -172,10 +174,11 @@ async def test_killed_run_waits_for_the_daemonset_that_it_recorded(tmp_path):
     assert "apps/agent" in agents.detail
 
 
-async def test_run_killed_in_a_batch_evicts_the_remaining_pods_and_then_the_member(tmp_path):
-    harness = restore_cluster(V0_5, "batch-killed", tmp_path)
-    _, node = read_stored_run(V0_5, "batch-killed")
-    stored_pods = json.loads((V0_5 / "cluster/pods-batch-killed.json").read_text("utf-8"))["items"]
+@since_0_5
+async def test_run_killed_in_a_batch_evicts_the_remaining_pods_and_then_the_member(release, tmp_path):
+    harness = restore_cluster(release, "batch-killed", tmp_path)
+    _, node = read_stored_run(release, "batch-killed")
+    stored_pods = json.loads((release / "cluster/pods-batch-killed.json").read_text("utf-8"))["items"]
     remaining = [pod["metadata"] for pod in stored_pods if pod["metadata"]["namespace"] == "apps"]
     add_workload(harness.world, name="web", creates_pods=False)
     for pod in remaining:
@@ -189,8 +192,9 @@ async def test_run_killed_in_a_batch_evicts_the_remaining_pods_and_then_the_memb
     assert [pod.uid for pod in harness.world.evicted] == [*(pod["uid"] for pod in remaining), member.uid]
 
 
-async def test_killed_replacement_runs_its_command_only_for_the_remaining_node(tmp_path):
-    harness = restore_cluster(V0_5, "replace-killed", tmp_path)
+@since_0_5
+async def test_killed_replacement_runs_its_command_only_for_the_remaining_node(release, tmp_path):
+    harness = restore_cluster(release, "replace-killed", tmp_path)
     first, second = (node["node"] for node in read_record(harness)["nodes"])
 
     async def replace_node(name):
