@@ -17,6 +17,7 @@ from zktui.core.kube.labels import Requirement, Selector
 from zktui.core.kube.objects import (
     HOSTNAME_TOPOLOGY,
     AffinityTerm,
+    ContainerExit,
     Lease,
     Node,
     NodeInfo,
@@ -33,6 +34,7 @@ from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION, STA
 from zktui.maintenance.model.options import NO_HOLD, Options
 from zktui.maintenance.model.plan import NodePlan, Placement, Plan, PlannedMember
 from zktui.maintenance.model.run import NodeRun, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.paths import list_paths
 from zktui.maintenance.snapshot.scope import SnapshotScope
@@ -304,6 +306,20 @@ def make_case(voters=3, observers=0):
 
 
 ONE, TWO, THREE, FIVE = (make_case(voters) for voters in (1, 2, 3, 5))
+
+
+def crash(case, name="zk-0", container="zookeeper", running_for=None):
+    exits = (ContainerExit(container, 1, TIMESTAMP - 905, TIMESTAMP - 900),)
+    starts = () if running_for is None else (("zookeeper", TIMESTAMP - running_for),)
+    return case.down(name).pod(name, reason="CrashLoopBackOff", restarts=5, exits=exits, start_times=starts)
+
+
+def plan_drain(case, *nodes):
+    """Return the review of these nodes, before any run has the Lease."""
+    case = case.read("leases", ABSENT)
+    for node in nodes:
+        case = case.at(name=node)
+    return build_plan(case.snapshot, nodes, case.options, TIMESTAMP, (case.ensemble,))
 
 
 def with_revision(case, name, revision):

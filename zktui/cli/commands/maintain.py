@@ -71,11 +71,11 @@ def add_flags(parser: Parser) -> None:
     zktui_group = parser.add_argument_group("ZooKeeper options")
     for option in OPTION_SPECS:
         if option.field in HOLD_FIELDS:
-            _add_option(hold_group, option)
+            add_option(hold_group, option)
         elif option.from_kubectl:
-            _add_option(drain_group, option)
+            add_option(drain_group, option)
         else:
-            _add_option(zktui_group, option)
+            add_option(zktui_group, option)
 
     drain_group.add_argument(
         "--dry-run",
@@ -91,7 +91,7 @@ def add_flags(parser: Parser) -> None:
     )
 
 
-def _add_option(group: argparse._ActionsContainer, option: OptionSpec) -> None:  # pyright: ignore[reportPrivateUsage]
+def add_option(group: argparse._ActionsContainer, option: OptionSpec) -> None:  # pyright: ignore[reportPrivateUsage]
     from zktui.maintenance.model.options import OptionKind, Options
 
     if option.kind is OptionKind.SWITCH:

@@ -16,6 +16,7 @@ from zktui.cli.arguments import (
     parse_node_check,
     parse_until,
 )
+from zktui.cli.commands.maintain import add_option
 from zktui.cli.commands.rollout import add_acknowledge_flag
 from zktui.util.errors import UsageError
 
@@ -28,9 +29,19 @@ EXAMPLES = (
     "--hold leave  # Leave drained nodes cordoned",
     "--exec 'ssh {node} sudo reboot' --hold-timeout 1h  # Change the command and its timeout",
 )
+WAIT_ENDING_FIELDS = (
+    "spare",
+    "accept_outage",
+    "force",
+    "delete_emptydir_data",
+    "ignore_daemonsets",
+    "skip_wait_for_delete_timeout",
+)
 
 
 def add_flags(parser: Parser) -> None:
+    from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
+
     add_takeover_flags(parser, hold_help="override the run's --hold")
     exec_help = "command to run for each drained node (default: the original command, if stored on this machine)"
     parser.add_argument("--exec", type=parse_exec, metavar="COMMAND", help=exec_help)
@@ -48,6 +59,11 @@ def add_flags(parser: Parser) -> None:
         help="turn off a node check for the rest of the run (repeatable)",
     )
     add_acknowledge_flag(parser)
+
+    group = parser.add_argument_group("options that end a wait")
+    for field in WAIT_ENDING_FIELDS:
+        add_option(group, OPTION_SPECS_BY_FIELD[field])
+    parser.set_defaults(**dict.fromkeys(WAIT_ENDING_FIELDS))
 
 
 def add_takeover_flags(parser: Parser, hold_help: str) -> None:
@@ -91,6 +107,7 @@ def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool
             timeout=args.timeout,
             no_wait_for=frozenset(args.no_wait_for),
             acknowledged=frozenset(args.acknowledged),
+            **{field: getattr(args, field) for field in WAIT_ENDING_FIELDS},
         )
     request = ResumeRequest(
         run=args.take_over or args.run,

@@ -62,6 +62,7 @@ def _member_to_json(member: PlannedMember) -> JsonObject:
         "disruptionsAllowed": member.allowed_before,
         "landing": list(placement.nodes) if placement.is_known else None,
         "waitsForUncordon": placement.needs_uncordon if placement.is_known else None,
+        "pendingUntil": member.pending_until and member.pending_until.value,
         "notOn": [{"node": name, "message": reason} for name, reason in placement.rejections],
         "connections": member.connections,
         "watches": member.watches,
@@ -74,7 +75,7 @@ def _member_to_json(member: PlannedMember) -> JsonObject:
 def _step_to_json(step: PlanStep) -> JsonObject:
     return {
         "action": step.kind.value,
-        "node": step.node,
+        "node": step.node or None,
         "namespace": step.namespace or None,
         "pod": step.pod or None,
         "member": step.member,

@@ -51,6 +51,8 @@ def find_prompt(run: Run) -> RunPrompt | None:
         return _find_work_prompt(name, run.node.active_work, run.plan.options.until)
     if run.node.is_held and not run.release_locked:
         text = f"Press Enter to uncordon {name}: "
+        if run.keeps_foreign_cordon:
+            text = f"Press Enter to continue. {name} stays cordoned: "
         return RunPrompt(text, {_ANY_LINE: RunCommand(CommandKind.UNCORDON)})
     if run.awaiting_node:
         text = "" if run.is_wait_routine else f"To uncordon {name} without waiting, type its name: "

@@ -6,8 +6,8 @@ import math
 
 from zktui.core.kube.objects import Node, Pod
 from zktui.maintenance.gates import agent_check
+from zktui.maintenance.gates.autoscalers import is_being_scaled_down
 from zktui.maintenance.gates.capacity_check import find_pool
-from zktui.maintenance.gates.foreign_disruptions import AUTOSCALER_TAINTS
 from zktui.maintenance.gates.node_checks import is_up
 from zktui.maintenance.gates.workload_check import list_workloads
 from zktui.maintenance.model.node_checks import Baseline, Census, PoolRecord
@@ -114,8 +114,7 @@ def track_baseline(ctx: StepContext, previous: ClusterSnapshot | None) -> None:
     if is_node_gone(ctx):
         _count_deletion(ctx, baseline)
     elif observed is not None:
-        is_autoscaled = any(taint.key in AUTOSCALER_TAINTS for taint in observed.taints)
-        baseline = replace(baseline, is_autoscaled=is_autoscaled)
+        baseline = replace(baseline, is_autoscaled=is_being_scaled_down(observed))
         ctx.update_node(baseline=_follow_containers(baseline, node.name, observed.info.boot_id, previous))
 
 

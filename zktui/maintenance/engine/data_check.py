@@ -7,8 +7,10 @@ from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine.unplanned import add_unplanned
 from zktui.maintenance.gates.data_loss import is_loss_accepted, is_only_copy
 from zktui.maintenance.gates.member_health import describe_ending, find_difference
+from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.recreation import find_successors
@@ -84,7 +86,8 @@ def _check_for_loss(
     if result.warning:
         ctx.note("data-unchecked", f"Warning: cannot check {name} for data loss: {result.warning}", replacement.key)
     elif result.loss and is_loss_accepted(ctx.snapshot, ensemble, replacement, ctx.run.plan.options, planned):
-        ctx.note("data-loss-accepted", f"{name} lost data (acknowledged): {result.loss}", replacement.key)
+        ctx.note(UnplannedKind.DATA_LOST.value, f"{name} lost data (acknowledged): {result.loss}", replacement.key)
+        add_unplanned(ctx, UnplannedEvent(UnplannedKind.DATA_LOST, names=(name,)))
     elif result.loss:
         advice = "Stop its clients, and restore the data from a backup or from its old node"
         fail_run(ctx, "data-loss", f"Data loss on {name}: {result.loss}. No other voter has a copy. {advice}")

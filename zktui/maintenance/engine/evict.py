@@ -11,18 +11,23 @@ from zktui.core.zookeeper.types import Ensemble, ServerMode, ServerRole
 from zktui.maintenance.engine import (
     lease_renewal,
     members_first,
+    new_node,
     open_question,
     ordinary_pods,
+    protection,
     sent_evictions,
     unknown_servers,
     unplanned_pending,
 )
 from zktui.maintenance.engine.pause import pause_unless_acknowledged
 from zktui.maintenance.engine.sent_evictions import can_retry, fail_on_pod_timeout
+from zktui.maintenance.gates.data_loss import can_leave_node
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates
+from zktui.maintenance.gates.foreign_disruptions import list_waived_nodes
 from zktui.maintenance.gates.no_rollout import check_node_ready
-from zktui.maintenance.gates.phrases import describe_budget
-from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
+from zktui.maintenance.gates.phrases import describe_eviction_budget
+from zktui.maintenance.gates.quorum_rule import is_possibly_serving, is_unavoidable_outage
+from zktui.maintenance.gates.schedulable import LandingInput
 from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
@@ -32,7 +37,7 @@ from zktui.maintenance.snapshot.restart_facts import PASS_MAX_AGE, has_expired_s
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.intent import Intent, IntentVerb
-from zktui.maintenance.state.run_state import StepContext, find_pod
+from zktui.maintenance.state.run_state import StepContext, find_node, find_pod
 from zktui.util.structs import replace
 
 
@@ -129,19 +134,26 @@ def _has_expired_inspection(ctx: StepContext) -> bool:
 
 
 def order_members(ctx: StepContext, members: list[PodRun]) -> list[PodRun]:
-    """Sort the members still to be evicted: schedulable ones first, then observers before voters and the leader last.
+    """Sort the members still to be evicted: schedulable ones first, observers before voters, and the leader last.
 
+    Of those that have to wait, one that is bound to the node comes last, because the others may get a new node.
     The order is a preference, and is decided again before each step.
     """
 
-    def sort_key(pod: PodRun) -> tuple[bool, bool, bool, str]:
+    def sort_key(pod: PodRun) -> tuple[bool, bool, bool, bool, str]:
         planned = ctx.state.find_planned_member(pod, ctx.node.name)
         needs_uncordon = planned is not None and planned.placement.needs_uncordon
         report = ctx.snapshot.reports.get(pod.key.uid)
         is_leader = report is not None and report.mode is ServerMode.LEADER
-        return needs_uncordon, is_leader, _may_be_voter(ctx, pod), pod.key.name
+        is_bound = needs_uncordon and _is_bound(ctx, pod)
+        return needs_uncordon, is_bound, is_leader, _may_be_voter(ctx, pod), pod.key.name
 
     return sorted((pod for pod in members if pod.step.awaits_eviction), key=sort_key)
+
+
+def _is_bound(ctx: StepContext, pod: PodRun) -> bool:
+    observed = find_pod(ctx.snapshot, pod.key.uid, ctx.node.name)
+    return observed is not None and not can_leave_node(ctx.snapshot, observed)
 
 
 def _may_be_voter(ctx: StepContext, pod: PodRun) -> bool:
@@ -163,6 +175,7 @@ def build_gate_input(ctx: StepContext, ensemble: Ensemble, pod: PodKey) -> GateI
         leases=state.leases.held,
         evicted=state.drain.evicted,
         stable_since={uid: period.since for uid, period in state.observed.stable_periods.items()},
+        waived_nodes=list_waived_nodes((node.name for node in ctx.run.nodes), ctx.run.plan.options),
     )
 
 
@@ -171,7 +184,6 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
     ensemble = ctx.state.get_ensemble(pod.ensemble)
     assert ensemble is not None, "every member belongs to one of the plan's ensembles"
 
-    run = ctx.run
     node = ctx.node
     request = replace(
         build_gate_input(ctx, ensemble, pod.key),
@@ -179,10 +191,7 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
         planned=ctx.state.find_planned_member(pod, node.name),
         moved=_list_moved_members(ctx, excluding=pod.key),
         last_rejection=ctx.state.drain.rejections.get(pod.key.uid, NO_REJECTION),
-        stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.is_on_last_node,
-        left_cordoned=frozenset(n.name for n in run.nodes if n.step is NodeStep.LEFT_CORDONED),
-        accepts_pending=unplanned_pending.is_accepted(ctx, pod),
-        fellows=_list_fellows(ctx, pod),
+        landing=_build_landing_input(ctx, pod),
         is_before_cordon=node.step.is_untouched,
     )
 
@@ -190,6 +199,19 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
     return tuple(
         _with_history(ctx, pod, gate, closed_since.get(gate.name))
         for gate in evaluate_gates(ctx.snapshot, request, ctx.now)
+    )
+
+
+def _build_landing_input(ctx: StepContext, pod: PodRun) -> LandingInput:
+    run = ctx.run
+    observed = find_node(ctx.snapshot, ctx.node.name)
+    is_left_on_request = run.plan.options.hold.kind is HoldKind.LEAVE
+    return LandingInput(
+        stays_cordoned=run.is_on_last_node and (is_left_on_request or run.keeps_foreign_cordon),
+        has_foreign_cordon=observed is not None and observed.unschedulable and not ctx.has_own_cordon(observed),
+        left_cordoned=frozenset(node.name for node in run.nodes if node.step is NodeStep.LEFT_CORDONED),
+        accepts_pending=unplanned_pending.is_accepted(ctx, pod),
+        fellows=_list_fellows(ctx, pod),
     )
 
 
@@ -231,13 +253,26 @@ def update_gates(ctx: StepContext, pod: PodRun) -> bool:
             text = f'Eviction of {ctx.name_pod(pod.key)} blocked by check "{gate.name.label}". {gate.evidence}'
             ctx.record(JournalKind.GATE, text, pod.key, {"gate": gate.name.value})
 
+    outage_accepted = _is_outage_accepted(ctx, pod)
     ctx.update_pod(
-        pod.key.uid, step=PodStep.GATE, gates=gates, note=note, outage_accepted=_is_outage_accepted(ctx, pod)
+        pod.key.uid,
+        step=PodStep.GATE,
+        gates=gates,
+        note=note,
+        outage_accepted=outage_accepted,
+        awaits_new_node=not closed and any(gate.awaits_new_node for gate in gates),
+        was_down=not closed and not outage_accepted and _is_down(ctx, pod),
     )
     if closed:
         ctx.set_message(f"Waiting to evict {ctx.name_pod(pod.key)}. {closed[0].evidence}")
         fail_on_pod_timeout(ctx, pod, f"to evict {ctx.name_pod(pod.key)}", closed[0].evidence)
     return not closed
+
+
+def _is_down(ctx: StepContext, pod: PodRun) -> bool:
+    ensemble = ctx.state.get_ensemble(pod.ensemble)
+    members = ctx.snapshot.list_members(ensemble) if ensemble is not None else ()
+    return any(member.pod.uid == pod.key.uid and not is_possibly_serving(member) for member in members)
 
 
 def _is_outage_accepted(ctx: StepContext, pod: PodRun) -> bool:
@@ -291,6 +326,11 @@ def _advance_members(ctx: StepContext) -> None:
         _put_back_members(ctx, members)
         return
 
+    if unplaced := new_node.find_unplaced_member(ctx):
+        _put_back_members(ctx, members)
+        ctx.set_message(f"Waiting for a new node to take {ctx.name_pod(unplaced.key)}")
+        return
+
     is_one_leaving = any(pod.step in (PodStep.EVICT, PodStep.TERMINATING) for pod in members)
     scope = ctx.state.scope
     if not is_one_leaving and scope is not None and scope.for_gates and scope.configs:
@@ -315,6 +355,8 @@ def _evict_next_member(ctx: StepContext, members: list[PodRun]) -> None:
         if _has_expired_inspection(ctx):
             ctx.update(intent=None)
             ctx.set_message(f"Checking the disks and election paths again before evicting {ctx.name_pod(chosen.key)}")
+        elif protection.find_change(ctx) is not None:
+            ctx.update(intent=None)  # An autoscaler could delete the node as soon as the member has left.
         elif members_first.admit_member(ctx, chosen):
             _evict_once_announced(ctx, chosen)
         return
@@ -404,7 +446,7 @@ def _evict_once_announced(ctx: StepContext, pod: PodRun) -> None:
 
     eviction = sent_evictions.begin_eviction(ctx, pod)
     ctx.set_message(f"Evicting {ctx.name_pod(pod.key)}")
-    text = ctx.run.message + describe_budget(ctx.snapshot, find_pod(ctx.snapshot, pod.key.uid, ctx.node.name))
+    text = ctx.run.message + describe_eviction_budget(ctx.snapshot, find_pod(ctx.snapshot, pod.key.uid, ctx.node.name))
     ctx.send(eviction, JournalKind.EVICT, text, pod.key)
 
 

@@ -11,6 +11,7 @@ from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine import protection
 from zktui.maintenance.engine.node_health import record_health
 from zktui.maintenance.engine.outcome import build_outcome, describe_cordons
+from zktui.maintenance.engine.resume_flags import find_resume_flags
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.outcome import EnsembleCondition, RunOutcome
@@ -33,6 +34,7 @@ FINAL_ELECTION_TIMEOUT = 75.0
 """Seconds that a completed run waits for LOOKING members. Their election messages back off to once a minute."""
 PROTECTION_TIMEOUT = 20.0
 """Seconds that a closing run spends on its nodes' annotations, well within the duration of its Lease."""
+_TIMEOUT_CODES = ("timeout", "check-timeout")
 _FINAL_WAIT_KEY = WaitKey(Awaited.FINAL_RECOVERY)
 
 
@@ -104,6 +106,8 @@ def close_run(ctx: StepContext, status: RunStatus, reason: str, code: str = "") 
     if ctx.state.closing is not None:
         return
 
+    if code in _TIMEOUT_CODES:
+        ctx.update_run(resume_flags=find_resume_flags(ctx))
     if status is not RunStatus.DONE:
         _stop_node(ctx)
     ctx.update(closing=status)
@@ -160,7 +164,7 @@ def _end_protection(ctx: StepContext) -> bool:
     One more snapshot shows the nodes' annotations, and that the run still holds its Lease.
     """
     state = ctx.state
-    if not (protection.is_temporary(ctx.run.plan.options) and ctx.run.cordoned and state.leases.held):
+    if not (protection.is_temporary(ctx.run) and ctx.run.cordoned and state.leases.held):
         return False
     if ctx.mark_reported(PauseReason("protection", "the last read", text="")):
         ctx.request_snapshot(SnapshotScope(state.ensembles, for_gates=True, uncached=False, configs=False))

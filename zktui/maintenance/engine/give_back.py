@@ -8,7 +8,7 @@ from __future__ import annotations
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.peer_paths import list_failures
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.engine import lease_renewal
+from zktui.maintenance.engine import lease_renewal, new_node
 from zktui.maintenance.engine.finish import fail_run, has_timed_out
 from zktui.maintenance.engine.pause import resume_run
 from zktui.maintenance.gates.refused_pods import describe_next_action, describe_refusal, find_refusing_budget
@@ -154,8 +154,23 @@ def _needs_this_node(ctx: StepContext, member: PodRun) -> bool:
     return planned is not None and planned.placement.needs_uncordon
 
 
+def _missing_new_node_reason(ctx: StepContext) -> str:
+    """Return a reason if a member has waited for a new node as long as it may.
+
+    While it has none, the node has never been ready for maintenance, whatever a resume has missed.
+    """
+    node = ctx.run.node
+    if node is None or node.step not in (NodeStep.DRAIN, NodeStep.DRAINED) or not node.cordoned_by_us:
+        return ""
+    member = new_node.find_overdue_member(ctx)
+    if member is None or _was_ready(node):
+        return ""
+    was_never_ready = not member.successor_node and not member.was_down
+    return new_node.describe_overdue(ctx, member) if was_never_ready or is_allowed(ctx) else ""
+
+
 def _find_lasting_reason(ctx: StepContext) -> str:
-    if reason := _lasting_refusal_reason(ctx):
+    if reason := _lasting_refusal_reason(ctx) or _missing_new_node_reason(ctx):
         return reason
     if not is_allowed(ctx):
         return ""

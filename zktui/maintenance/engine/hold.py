@@ -14,6 +14,8 @@ REPEAT_GUARD = 5.0
 MIN_VISIBLE_HOLD = 2.0
 """Seconds for which each later hold lasts at least, because a press before that was meant for the previous node."""
 
+AUTOSCALER_WARNING = "An autoscaler may delete this node (--keep-node prevents that)"
+
 
 def enter_hold(ctx: StepContext) -> None:
     """Begin to hold the drained node, unless it only has to stay cordoned."""
@@ -26,7 +28,7 @@ def enter_hold(ctx: StepContext) -> None:
     ctx.enter_node_step(NodeStep.HOLD, _describe_hold(ctx))
     node_work.begin_work(ctx)
 
-    text = ctx.node.note if is_node_gone(ctx) else f"{name} is ready for maintenance. {ctx.node.note}"
+    text = ctx.node.note if is_node_gone(ctx) else _join(f"{name} is ready for maintenance", ctx.node.note)
     awaits_person = options.exec is None and (options.hold != NO_HOLD or options.until is not None)
     ctx.record(JournalKind.HOLD, text, routine=not awaits_person)
 
@@ -52,7 +54,7 @@ def advance_hold(ctx: StepContext, *, has_leases: bool) -> None:
     else:
         is_timed = hold.kind is HoldKind.SECONDS
         remaining = f"for another {format_duration(round(hold.seconds - elapsed))}" if is_timed else "until released"
-        ctx.set_message(f"Holding {node.name} {remaining}. {_describe_hold(ctx)}")
+        ctx.set_message(_join(f"Holding {node.name} {remaining}", _describe_hold(ctx)))
 
 
 def _stays_cordoned(ctx: StepContext) -> bool:
@@ -89,13 +91,17 @@ def _describe_hold(ctx: StepContext) -> str:
         return f"{pending} until a node has room" if waiting else "Its deletion is expected"
 
     risk = _describe_autoscaler_risk(ctx)
-    return f"{pending} until the uncordon. {risk}" if waiting else risk
+    return _join(f"{pending} until the uncordon" if waiting else None, risk)
 
 
-def _describe_autoscaler_risk(ctx: StepContext) -> str:
+def _join(*sentences: str | None) -> str:
+    return ". ".join(filter(None, sentences))
+
+
+def _describe_autoscaler_risk(ctx: StepContext) -> str | None:
     options = ctx.run.plan.options
     is_work_over = ctx.node.work is not None and ctx.node.work.outcome is not None
     is_protected = options.keep_node or (options.protects_nodes and not is_work_over)
     if is_protected and ctx.node.cordoned_by_us:
         return "The node is annotated against deletion by autoscalers"
-    return "The cluster autoscaler may delete this node (--keep-node prevents that)"
+    return AUTOSCALER_WARNING if ctx.run.plan.has_autoscaler else None

@@ -21,14 +21,16 @@ from zktui.maintenance.engine import (
     node_heartbeat,
     open_question,
     ordinary_pods,
+    protection,
     unknown_servers,
 )
 from zktui.maintenance.engine.baseline import record_baseline
 from zktui.maintenance.engine.finish import fail_on_timeout, fail_run
 from zktui.maintenance.engine.manual_cordon import describe_cordon_reply
-from zktui.maintenance.engine.pause import NOT_EVICTABLE_CODE, on_foreign_uncordon, pause_run, pause_unless_acknowledged
-from zktui.maintenance.engine.pod_list import ListingError, ListingFailure, PodListing, list_pods
+from zktui.maintenance.engine.pause import on_foreign_uncordon, pause_run, pause_unless_acknowledged
+from zktui.maintenance.engine.pod_list import NOT_EVICTABLE_CODE, ListingError, ListingFailure, PodListing, list_pods
 from zktui.maintenance.gates.exec_checks import missing_quorum_reason
+from zktui.maintenance.gates.foreign_disruptions import list_waived_nodes
 from zktui.maintenance.gates.phrases import describe_not_ready_node
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.eviction_result import is_outcome_unknown
@@ -127,7 +129,7 @@ def _cordon_once_announced(ctx: StepContext, observed: Node) -> None:
 
     ctx.enter_node_step(NodeStep.CORDON)
     ctx.set_message(f"Cordoning {name}")
-    patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.protects_nodes)
+    patch = build_cordon_annotations(observed, ctx.run.id, keep_node=protection.is_needed_at_cordon(ctx))
     change = CordonNode(observed, unschedulable=True, annotations=patch)
     ctx.send(change, JournalKind.CORDON, f"Cordoning {name}", routine=True)
 
@@ -256,7 +258,7 @@ def _reorder_nodes(ctx: StepContext) -> bool:
 
     The leader may have moved since the review or since this node became current, or may have been unreachable then. A
     node from which a pod was already evicted keeps its place. A leader that blocks the eviction of the other members
-    goes first.
+    goes first, and so does a node whose termination taint is acknowledged.
     """
     run = ctx.run
     node = ctx.node
@@ -264,7 +266,8 @@ def _reorder_nodes(ctx: StepContext) -> bool:
         return False
 
     blocking_nodes = _find_nodes_with_blocking_leader(ctx)
-    remaining = _sort_remaining_nodes(ctx, blocking_nodes)
+    terminating = list_waived_nodes((other.name for other in run.nodes), run.plan.options)
+    remaining = _sort_remaining_nodes(ctx, blocking_nodes, terminating)
     if remaining == list(run.nodes[run.current :]):
         return False
     ctx.update_run(nodes=(*run.nodes[: run.current], *remaining))
@@ -274,7 +277,9 @@ def _reorder_nodes(ctx: StepContext) -> bool:
 
     ctx.update_named_node(node.name, step=NodeStep.PENDING, pods=(), baseline=None)
     ctx.update_run(check_wait=None)
-    if next_name in blocking_nodes:
+    if next_name in terminating:
+        reason = "another program is waiting to remove it"
+    elif next_name in blocking_nodes:
         reason = "its leader blocks the eviction of the other members"
     else:
         reason = "the leader goes last"
@@ -287,16 +292,18 @@ def _find_nodes_with_blocking_leader(ctx: StepContext) -> set[str]:
     return {leader.pod.node for leader in leaders if leader is not None}
 
 
-def _sort_remaining_nodes(ctx: StepContext, blocking_nodes: set[str]) -> list[NodeRun]:
+def _sort_remaining_nodes(ctx: StepContext, blocking_nodes: set[str], terminating: frozenset[str]) -> list[NodeRun]:
     member_pods = ctx.list_member_pods()
     leader_nodes = {pod.node for pod in member_pods if _is_leader(ctx, pod.uid)} - blocking_nodes
     blocked_nodes = set[str]()
     if blocking_nodes:
         blocked_nodes = {pod.node for pod in member_pods} - blocking_nodes
 
+    def rank(node: NodeRun) -> tuple[bool, bool, bool]:
+        return node.name not in terminating, node.name in leader_nodes, node.name in blocked_nodes
+
     # The sort is stable, so nodes that were planned first because they have no members stay first.
-    remaining = ctx.run.nodes[ctx.run.current :]
-    return sorted(remaining, key=lambda node: (node.name in leader_nodes, node.name in blocked_nodes))
+    return sorted(ctx.run.nodes[ctx.run.current :], key=rank)
 
 
 def _is_leader(ctx: StepContext, uid: str) -> bool:
@@ -464,7 +471,7 @@ def _is_awaited(ctx: StepContext) -> bool:
 def _step_drained(ctx: StepContext, *, has_leases: bool) -> None:
     """Wait for the members that moved to other nodes, and for quorum. Then hold.
 
-    Members that need the uncordon are not awaited.
+    Members that need the uncordon are not awaited, nor are those that were already down.
     """
     name = ctx.node.name
     observed = find_node(ctx.snapshot, name)
@@ -473,8 +480,7 @@ def _step_drained(ctx: StepContext, *, has_leases: bool) -> None:
         on_foreign_uncordon(ctx, f"{name} was uncordoned by someone else before it was ready for maintenance")
         return
 
-    pending = [pod for pod in ctx.node.pods if pod.member and pod.step in (PodStep.DELETED, PodStep.SCHEDULED)]
-    if pending:
+    if pending := [pod for pod in ctx.node.pods if _is_awaited_before_hold(pod)]:
         _wait_for_rejoin(ctx, pending)
         return
 
@@ -488,6 +494,14 @@ def _step_drained(ctx: StepContext, *, has_leases: bool) -> None:
         hold.enter_hold(ctx)
         if ctx.run.node is not None and ctx.node.step is NodeStep.HOLD:
             _step_hold(ctx, has_leases=has_leases)
+
+
+def _is_awaited_before_hold(pod: PodRun) -> bool:
+    if not pod.member or pod.was_down:
+        return False
+    if pod.step is PodStep.UNSCHEDULABLE:
+        return pod.awaits_new_node
+    return pod.step in (PodStep.DELETED, PodStep.SCHEDULED)
 
 
 def _wait_for_quorum(ctx: StepContext, reason: str) -> None:
@@ -617,12 +631,19 @@ def _list_awaited_pods(ctx: StepContext) -> list[PodRun]:
 
 
 def _step_rejoin(ctx: StepContext) -> None:
-    if pending := _list_awaited_pods(ctx):
+    pending = _list_awaited_pods(ctx)
+    if pending and not _need_users_uncordon(ctx, pending):
         _wait_for_rejoin(ctx, pending)
         return
     if check_waits.wait_for_deferred_checks(ctx):
         return
 
+    if pending:
+        names = summarize_names(ctx.name_pod(pod.key) for pod in pending)
+        ctx.note("left-pending", f"{ctx.node.name} complete. Pending until you uncordon it: {names}")
+        ctx.enter_node_step(NodeStep.LEFT_CORDONED)
+        ctx.move_to_next_node()
+        return
     if ctx.state.requests.skipping == ctx.node.name:
         ctx.note("node-skipped", f"{ctx.node.name} skipped{_describe_rejoined(ctx)}")
         ctx.enter_node_step(NodeStep.SKIPPED, "skipped on request")
@@ -631,6 +652,14 @@ def _step_rejoin(ctx: StepContext) -> None:
     ctx.enter_node_step(NodeStep.VERIFIED)
     ctx.record(JournalKind.VERIFIED, f"{ctx.node.name} complete{_describe_rejoined(ctx)}")
     ctx.move_to_next_node()
+
+
+def _need_users_uncordon(ctx: StepContext, pending: list[PodRun]) -> bool:
+    """Return whether these members wait for the last node, which was cordoned before the run and still is."""
+    observed = find_node(ctx.snapshot, ctx.node.name)
+    is_cordoned = observed is not None and observed.unschedulable and not is_node_gone(ctx)
+    is_planned = ctx.run.is_on_last_node and ctx.run.keeps_foreign_cordon and not ctx.node.has_unknown_cordon
+    return is_cordoned and is_planned and all(pod.step is PodStep.UNSCHEDULABLE for pod in pending)
 
 
 def _describe_rejoined(ctx: StepContext) -> str:

@@ -29,6 +29,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import Pods
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
 from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.util.text import format_age
 
 UNSCHEDULABLE_AFTER = 5.0
 """Seconds that a successor may remain unscheduled before it counts as UNSCHEDULABLE."""
@@ -290,13 +291,19 @@ def _track_unscheduled(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
         step = pod.step
     elif (is_planned and is_confirmed) or is_stuck:
         step = PodStep.UNSCHEDULABLE
-        text = f"{ctx.name_pod(successor)} is Pending: no node can take it until one is uncordoned"
-        ctx.note("unschedulable", text, successor.key)
+        ctx.note("unschedulable", f"{ctx.name_pod(successor)} is Pending: {_describe_outlook(ctx, pod)}", successor.key)
     else:
         step = PodStep.DELETED
 
     note = f"Pending: {successor.message}" if successor.message else "Pending"
     ctx.update_pod(pod.key.uid, step=step, successor=successor.key, successor_node="", note=note)
+
+
+def _describe_outlook(ctx: StepContext, pod: PodRun) -> str:
+    options = ctx.run.plan.options
+    if pod.awaits_new_node and ctx.node.cordoned_by_us:
+        return f"waiting up to {format_age(options.new_node_timeout)} for a new node"
+    return "no other node can take it now"
 
 
 def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: Ensemble) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
-from zktui.maintenance.engine.protection import is_temporary
+from zktui.maintenance.engine import protection
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.options import CheckPhase
@@ -53,6 +53,7 @@ def build_outcome(state: MachineState, reason: str, now: float) -> RunOutcome:
         unplanned=run.unplanned,
         is_degraded=bool(degraded),
         is_resumable=_is_resumable(state, has_nodes_left=bool(remaining)),
+        resume_flags=run.resume_flags,
         namespace=state.primary_namespace,
         not_back=_list_not_back(run) if is_done else (),
         crowded=tuple(node for condition in conditions for node in condition.crowded),
@@ -93,7 +94,7 @@ def _list_not_back(run: Run) -> tuple[str, ...]:
 
 
 def _describe_protection(state: MachineState) -> str:
-    is_left = state.closing is None and bool(state.run.cordoned) and is_temporary(state.run.plan.options)
+    is_left = state.closing is None and protection.is_in_effect(state.run)
     return "Autoscalers leave those nodes alone until the run is resumed or discarded." if is_left else ""
 
 

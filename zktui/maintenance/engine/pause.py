@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from zktui.maintenance.engine import election_budget
 from zktui.maintenance.engine.finish import fail_run
-from zktui.maintenance.engine.pod_list import PodListing, list_pods
+from zktui.maintenance.engine.pod_list import NOT_EVICTABLE_CODE, PodListing, list_pods
 from zktui.maintenance.engine.unplanned_pending import fits_elsewhere
-from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions, find_foreign_drains
+from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions, find_foreign_drains, list_waived_nodes
 from zktui.maintenance.model.options import ELECTIONS_CODE, NO_LANDING_CODE
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.run import JournalKind, NodeStep, RunStatus
@@ -15,7 +15,6 @@ from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.text import format_duration
 
 FOREIGN_UNCORDON_CODE = "foreign-uncordon"
-NOT_EVICTABLE_CODE = "pod-not-evictable"
 _UPDATE_CODE = UnplannedKind.UPDATE.value
 _PAUSE_WAIT_KEY = WaitKey(Awaited.RESUME)
 
@@ -131,10 +130,11 @@ def _list_disruptions(ctx: StepContext) -> list[PauseReason]:
     evicted = ctx.state.drain.evicted
     is_drained = node is not None and node.step is not NodeStep.CORDON and not _is_change_ahead(ctx)
     drained = ctx.node.name if is_drained else ""
+    waived = list_waived_nodes((node.name for node in ctx.run.nodes), ctx.run.plan.options)
 
     disruptions: list[PauseReason] = []
     for ensemble in ctx.state.ensembles:
-        disruptions += find_foreign_disruptions(ctx.snapshot, ensemble, evicted, drained)
+        disruptions += find_foreign_disruptions(ctx.snapshot, ensemble, evicted, drained, waived)
     return [*disruptions, *find_foreign_drains(ctx)]
 
 

@@ -14,7 +14,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.grace_period import without_zero_grace
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import DrainAction, PodDrainVerdict
+from zktui.maintenance.model.plan import DrainAction, FindingLevel, PodDrainVerdict
 from zktui.maintenance.model.run import NodeRun, PodRun, PodStep
 from zktui.maintenance.model.unknown_servers import create_tracker, format_unknown_server_code, is_related
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
@@ -23,6 +23,8 @@ from zktui.maintenance.snapshot.drain_filters import DAEMONSET_UNKNOWN_CODE, Dra
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker
 from zktui.maintenance.state.run_state import MachineState
 from zktui.util.structs import replace
+
+NOT_EVICTABLE_CODE = "pod-not-evictable"
 
 
 class ListingFailure(enum.Enum):
@@ -37,6 +39,8 @@ class ListingError(Struct, frozen=True):
 
     failure: ListingFailure
     text: str
+    resume_flags: tuple[str, ...] = ()
+    """The arguments of `zktui resume` with which the pod could be evicted, if there are any."""
 
 
 class PodListing(Struct, frozen=True):
@@ -116,7 +120,15 @@ def _find_refused_pod(snapshot: ClusterSnapshot, node: str, selected: DrainSelec
     needs_user = not read_failed or any(owner.denied for owner in snapshot.owners.values())
     reason = finding.text if finding else "not allowed"
     text = f"Cannot evict {refused.pod.name} from {node}: {reason}"
-    return ListingError(ListingFailure.NEEDS_USER if needs_user else ListingFailure.UNREAD, text)
+    failure = ListingFailure.NEEDS_USER if needs_user else ListingFailure.UNREAD
+    return ListingError(failure, text, _list_resume_flags(refused))
+
+
+def _list_resume_flags(refused: PodDrainVerdict) -> tuple[str, ...]:
+    stops = [finding for finding in refused.findings if finding.level is FindingLevel.STOP]
+    if not all(stop.resume_flags for stop in stops):
+        return ()
+    return tuple(argument for stop in stops for argument in stop.resume_flags)
 
 
 def _acknowledge_successors(state: MachineState, pods: Pods) -> Options:

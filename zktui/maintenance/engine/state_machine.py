@@ -35,6 +35,7 @@ from zktui.maintenance.engine.baseline import track_baseline, track_ready_period
 from zktui.maintenance.engine.commands import advance_skip, apply_command
 from zktui.maintenance.engine.data_check import check_data, fail_if_data_differs
 from zktui.maintenance.engine.diagnosis import report_causes
+from zktui.maintenance.engine.down_members import release_failed_members
 from zktui.maintenance.engine.finish import close_run, complete_run, end_run, on_released, release_leases, set_outcome
 from zktui.maintenance.engine.node_health import track_health
 from zktui.maintenance.engine.node_heartbeat import find_node_to_watch, track_heartbeat
@@ -148,6 +149,7 @@ def _record_snapshot(ctx: StepContext, event: SnapshotInput) -> None:
     track_heartbeat(ctx)
     observe(ctx)
     report_causes(ctx, event.lookups)
+    release_failed_members(ctx)
     fail_if_data_differs(ctx)
 
 

@@ -105,7 +105,7 @@ def _list_displaced(state: MachineState) -> list[PodRun]:
     node = state.run.node
     if node is None:
         return []
-    return [pod for pod in node.pods if pod.member and pod.step.is_deleted]
+    return [pod for pod in node.pods if pod.member and pod.step.is_deleted and not pod.was_down]
 
 
 def _list_successors(state: MachineState, pod: PodRun) -> list[Pod]:

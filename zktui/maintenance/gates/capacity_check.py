@@ -8,10 +8,11 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import Node
 from zktui.maintenance.gates.agent_check import list_other_daemonsets
+from zktui.maintenance.gates.autoscalers import is_being_scaled_down, is_karpenter_node
 from zktui.maintenance.gates.foreign_disruptions import is_lifecycle_taint
 from zktui.maintenance.gates.node_checks import build_result
 from zktui.maintenance.model.node_checks import Agent, Baseline, NodeCheckResult, PoolRecord, WaitReason
-from zktui.maintenance.model.options import NodeCheck
+from zktui.maintenance.model.options import NodeCheck, Options
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Pods
 from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names
@@ -24,8 +25,6 @@ POOL_LABELS = (
     "agentpool",
     "kops.k8s.io/instancegroup",
 )
-KARPENTER_LABEL = "karpenter.sh/nodepool"
-"""Karpenter adds a node only for pods that need one, so a deleted node may never be replaced."""
 MAX_CANDIDATES = 8
 """The most new nodes whose pods are read."""
 
@@ -44,9 +43,21 @@ class _Match(Struct, frozen=True):
 
 def find_pool(node: Node) -> str | None:
     """Return `label=value` for the node's pool, "" if it has none, or None if the node needs no replacement."""
-    if KARPENTER_LABEL in node.labels:
+    if is_karpenter_node(node):
         return None
     return next((f"{label}={node.labels[label]}" for label in POOL_LABELS if label in node.labels), "")
+
+
+def is_replacement_awaited(node: Node, options: Options) -> bool:
+    """Return whether the check will expect a replacement once this node is deleted."""
+    is_needed = find_pool(node) is not None and not is_being_scaled_down(node)
+    return is_needed and NodeCheck.CAPACITY in options.node_checks
+
+
+def build_replacement_node(node: Node) -> Node:
+    """Return the node that would pass the check in place of this one. Its name is unknown, so it keeps the old one."""
+    taints = tuple(taint for taint in node.taints if not is_lifecycle_taint(taint.key))
+    return replace(node, unschedulable=False, ready=True, taints=taints)
 
 
 def check_capacity(snapshot: ClusterSnapshot, pools: PoolRecord, check_agents: AgentCheck) -> NodeCheckResult:

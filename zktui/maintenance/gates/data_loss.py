@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from zktui.core.discovery.data_volumes import VolatileDir, VolumeKind, find_volatile_dirs, resolve_data_dirs
-from zktui.core.kube.labels import Requirement
-from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Pod, PodKey
+from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Node, Pod, PodKey
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Ensemble, Member, ServerMode, ServerRole
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Finding, FindingLevel, PlannedMember
 from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.node_binding import get_host_name, is_bound_to_node, list_local_claims
 from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
 
 
@@ -51,20 +51,19 @@ def _list_terminating_claims(snapshot: ClusterSnapshot, pod: Pod) -> list[str]:
 
 
 def _list_local_claims(snapshot: ClusterSnapshot, pod: Pod) -> tuple[str, ...]:
-    """Return the pod's PVCs whose volume is bound to its node by name. A zonal disk outlives the zone's only node."""
-    volumes = build_scheduling_state(snapshot).volumes
+    node = snapshot.find_any_node(pod.node).value or Node(pod.node, uid="")
+    return list_local_claims(pod, node, build_scheduling_state(snapshot))
 
-    def names_node(requirement: Requirement) -> bool:
-        is_host = requirement.key == HOSTNAME_TOPOLOGY and len(requirement.values) == 1
-        return requirement.operator == "In" and (is_host or requirement.values == (pod.node,))
 
-    def is_local(claim: str) -> bool:
-        volume = volumes.get((pod.namespace, claim))
-        if volume is None or not volume.node_affinity:
-            return False
-        return all(any(map(names_node, term)) for term in volume.node_affinity)
+def can_leave_node(snapshot: ClusterSnapshot, pod: Pod) -> bool:
+    """Return whether a drain can bring the member to another node, even if none has room for it now."""
+    node = snapshot.find_any_node(pod.node).value
+    return node is None or not is_bound_to_node(pod, node, build_scheduling_state(snapshot))
 
-    return tuple(filter(is_local, pod.spec.claims))
+
+def is_on_host_path(volatile: Collection[VolatileDir]) -> bool:
+    """Return whether these directories would all survive if the pod returned to its node."""
+    return bool(volatile) and all(directory.storage.kind is VolumeKind.HOST_PATH for directory in volatile)
 
 
 def is_only_copy(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> bool:
@@ -125,8 +124,11 @@ def data_loss_reason(
         return (
             f"The state of {pod.name} is unknown. By its pod's spec, {describe_dirs(lost)}, so it could lose its data"
         )
-    is_on_node = loses_node and not all(directory.storage.is_deleted_with_pod for directory in lost)
-    occasion = f" when {pod.node} is deleted" if is_on_node else ""
+    occasion = ""
+    if loses_node and not all(directory.storage.is_deleted_with_pod for directory in lost):
+        occasion = f" when {pod.node} is deleted"
+    elif is_on_host_path(lost):
+        occasion = " on any other node"
     return f"{pod.name} would lose its data{occasion}: {describe_dirs(lost)}. No other voter has a copy"
 
 
@@ -157,8 +159,19 @@ def check_data_loss(
     code = format_data_loss_code(pod)
     if code in acknowledged:
         return Finding(FindingLevel.WARN, reason, code=code, needs_acknowledgment=True)
-    remedy = f"Back up the data first (zktui znode export). To accept the loss, use --acknowledge {code}"
+
+    advice = "Back up the data first (zktui znode export)"
+    volatile = find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node)
+    if is_on_host_path(volatile) and not loses_node and not _is_stray_standalone(snapshot, ensemble, pod):
+        advice = _describe_binding(snapshot, pod)
+    remedy = f"{advice}. To accept the loss, use --acknowledge {code}"
     return Finding.to_acknowledge(FindingLevel.STOP, reason, remedy, code)
+
+
+def _describe_binding(snapshot: ClusterSnapshot, pod: Pod) -> str:
+    node = snapshot.find_any_node(pod.node).value
+    host = get_host_name(node) if node is not None else pod.node
+    return f"Bind the pod to {pod.node} first, with the nodeSelector {HOSTNAME_TOPOLOGY}: {host} in its template"
 
 
 def is_on_scratch_volume(volatile: Collection[VolatileDir]) -> bool:

@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.types import Ensemble, EnsembleKey
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member
 from zktui.maintenance.gates.quorum_rule import is_possibly_serving
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -33,6 +33,11 @@ def _is_stopped(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> bool
         return False
     last_run = exits[-1].finished_at - exits[-1].started_at
     return max(last_run, snapshot.timestamp - started_at) < CRASH_LOOP_RUN
+
+
+def is_crashed(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member) -> bool:
+    """Return whether the member is down in a way that a new pod is unlikely to mend."""
+    return _is_stopped(snapshot, ensemble, member.pod) and not is_possibly_serving(member)
 
 
 def is_ensemble_down(snapshot: ClusterSnapshot, ensemble: Ensemble) -> bool:

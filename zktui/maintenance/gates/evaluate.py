@@ -23,7 +23,7 @@ from zktui.maintenance.gates.no_rollout import check_node_ready, evaluate_no_rol
 from zktui.maintenance.gates.rejoin import find_unsettled_comparison, not_rejoined_reason
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.gates.restart_checks import find_restart_gate
-from zktui.maintenance.gates.schedulable import evaluate_schedulable_gate
+from zktui.maintenance.gates.schedulable import LandingInput, evaluate_schedulable_gate
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus, PlannedMember, RemedyKind
 from zktui.maintenance.model.run import NO_REJECTION, EvictionRejection, PodStep
@@ -74,18 +74,13 @@ class GateInput(Struct, frozen=True):
     evicted: frozenset[str] = frozenset()
     """The UIDs of the pods whose eviction this run has sent."""
     last_rejection: EvictionRejection = NO_REJECTION
-    stays_cordoned: bool = False
-    """Whether the node will be left cordoned."""
+    landing: LandingInput = LandingInput()
     accepted_disruptions: frozenset[str] = frozenset()
     """The subjects of the disruptions by others that the user has overridden."""
     has_options: bool = True
     """Whether the command takes --spare and --accept-outage, so that a closed gate may recommend them."""
-    left_cordoned: frozenset[str] = frozenset()
-    """The earlier nodes of the run that the user chose to leave cordoned."""
-    accepts_pending: bool = False
-    """Whether the user has accepted that the member waits for the uncordon, against the plan."""
-    fellows: tuple[str, ...] = ()
-    """The names of the ensemble's other members that have yet to be evicted from the node."""
+    waived_nodes: frozenset[str] = frozenset()
+    """The nodes of the run whose termination taint is acknowledged."""
     is_before_cordon: bool = False
     """Whether the gates decide only on the cordon. DNS caches can expire while the node's other pods leave."""
 
@@ -115,11 +110,8 @@ def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) ->
             node=request.node,
             planned=request.planned,
             now=now,
-            stays_cordoned=request.stays_cordoned,
             options=request.options,
-            left_cordoned=request.left_cordoned,
-            accepts_pending=request.accepts_pending,
-            fellows=request.fellows,
+            landing=request.landing,
         ),
         settled,
         alone,
@@ -291,7 +283,8 @@ def _build_shortfall_gate(
     if leftovers and len(leftovers) == len(missing) and result.quorum.health is QuorumHealth.QUORUM:
         remedy, _ = describe_removal(ensemble, leftovers)
     status = GateStatus.WAITING if result.may_recover else GateStatus.BLOCKED
-    return Gate(name, status, reason + details, at, remedy=remedy)
+    flags = ("--spare", str(result.verdict.margin)) if result.verdict.ok else ()
+    return Gate(name, status, reason + details, at, remedy=remedy, resume_flags=flags)
 
 
 def _build_outage_gate(request: GateInput, pod: Pod, outage: quorum_rule.Outage, at: float) -> Gate:
@@ -304,7 +297,14 @@ def _build_outage_gate(request: GateInput, pod: Pod, outage: quorum_rule.Outage,
         return Gate(name, GateStatus.BLOCKED, reason, at)
     action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and accept the outage")
     return Gate(
-        name, GateStatus.BLOCKED, reason, at, remedy="--accept-outage", action=action, remedy_kind=RemedyKind.OPTION
+        name,
+        GateStatus.BLOCKED,
+        reason,
+        at,
+        remedy="--accept-outage",
+        action=action,
+        remedy_kind=RemedyKind.OPTION,
+        resume_flags=("--accept-outage",),
     )
 
 
@@ -442,7 +442,7 @@ def evaluate_alone_gate(snapshot: ClusterSnapshot, request: GateInput, now: floa
             return Gate(name, GateStatus.WAITING, evidence, observation.at, final=True)
         at = min(at, observation.at)
 
-    found = find_foreign_disruptions(snapshot, request.ensemble, request.evicted)
+    found = find_foreign_disruptions(snapshot, request.ensemble, request.evicted, waived=request.waived_nodes)
     disruptions = [reason for reason in found if reason.subject not in request.accepted_disruptions]
     if disruptions:
         evidence = "; ".join(reason.text for reason in disruptions)

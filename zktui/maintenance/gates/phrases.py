@@ -6,11 +6,12 @@ from collections.abc import Mapping, Sequence
 
 from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.pdb import find_pod_budgets
+from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
 from zktui.core.zookeeper.quorum import QuorumHealth, find_voters_without_pod
 from zktui.core.zookeeper.quorum_verifier import majority_size
 from zktui.core.zookeeper.types import Member, MemberReport, ServerMode
 from zktui.maintenance.gates.quorum_rule import Outage, RemainingVoters, TooFewVoters, UnsyncedFollowers
+from zktui.maintenance.model.plan import PendingUntil
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.text import format_count, format_duration, summarize_names
 
@@ -40,6 +41,19 @@ def describe_stale(subject: str) -> str:
 
 def describe_not_ready_node(name: str) -> str:
     return f"{name} is NotReady, so its kubelet cannot terminate evicted pods"
+
+
+def describe_pending_until(until: PendingUntil, node: str) -> str:
+    """Describe how long a member of this node stays Pending, as a clause that starts with "until"."""
+    match until:
+        case PendingUntil.UNCORDON:
+            return f"until {node} is uncordoned"
+        case PendingUntil.USER_UNCORDON:
+            return f"until you uncordon {node}"
+        case PendingUntil.REPLACEMENT:
+            return f"until {node} is replaced"
+        case PendingUntil.NEW_NODE:
+            return "until a new node joins"
 
 
 def describe_remaining(voters: RemainingVoters, pod: Pod) -> str:
@@ -137,6 +151,20 @@ def describe_budget(snapshot: ClusterSnapshot, pod: Pod | None) -> str:
         return ""
     budgets = find_pod_budgets(pod, snapshot.get_budgets(pod.namespace).value or ())
     return f"; PDB allows {budgets[0].describe_allowed()}" if len(budgets) == 1 else ""
+
+
+def describe_eviction_budget(snapshot: ClusterSnapshot, pod: Pod | None) -> str:
+    """Return the clause of `describe_budget`, and say why the pod is evicted if its PDB allows no disruption."""
+    clause = describe_budget(snapshot, pod)
+    if pod is None or not clause:
+        return clause
+
+    budgets = find_pod_budgets(pod, snapshot.get_budgets(pod.namespace).value or ())
+    if budgets[0].disruptions_allowed > 0:
+        return clause
+    if predict_eviction(pod, budgets).allowance is not EvictionAllowance.YES:
+        return f"{clause}, and that check was overridden"
+    return f"{clause}, but does not protect this pod, which is not Ready"
 
 
 def describe_sync_state(*, is_compared: bool) -> str:

@@ -23,7 +23,7 @@ from zktui.maintenance.gates.replacement import (
 )
 from zktui.maintenance.gates.unchecked import find_timeout_warning, find_unchecked_note
 from zktui.maintenance.model.errors import UnacknowledgedFindingError
-from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus
+from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus, format_acknowledgment
 from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency
 from zktui.maintenance.snapshot.dependencies import Restart, list_dependencies
@@ -95,7 +95,8 @@ def find_restart_gate(
         status = GateStatus.WAITING
         stop = explain_dns_lag(snapshot, ensemble, stop)
     remedy = _add_acceptance(stop, "start again with")
-    return Gate(GateName.QUORUM, status, stop.text, snapshot.at, remedy=remedy, final=True)
+    flags = format_acknowledgment(stop.code)
+    return Gate(GateName.QUORUM, status, stop.text, snapshot.at, remedy=remedy, final=True, resume_flags=flags)
 
 
 def _iter_stops(

@@ -2,42 +2,49 @@
 
 from __future__ import annotations
 
-import enum
-from collections.abc import Sequence
+from msgspec import Struct
 
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates import data_loss
 from zktui.maintenance.gates.down_ensembles import is_eviction_acknowledged
-from zktui.maintenance.gates.phrases import describe_stale
-from zktui.maintenance.model.options import Options, Until
+from zktui.maintenance.gates.outlook import Drain, Outlook, find_outlook, format_no_return_code
+from zktui.maintenance.gates.phrases import describe_pending_until, describe_stale
+from zktui.maintenance.model.options import NEW_NODE_CODE, NO_LANDING_CODE, Options, Until
 from zktui.maintenance.model.plan import (
     Action,
     ActionKind,
     Gate,
     GateName,
     GateStatus,
+    PendingUntil,
     Placement,
     PlannedMember,
     RemedyKind,
+    format_acknowledgment,
 )
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
-from zktui.maintenance.snapshot.placement import find_free_node, find_placement, find_uncordon_candidates
+from zktui.maintenance.snapshot.placement import find_placement, find_uncordon_candidates
 from zktui.maintenance.snapshot.scheduling_state import build_drain_state
 from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names
 
 
-class _Fit(enum.Enum):
-    """Where the replacement pod goes."""
+class LandingInput(Struct, frozen=True):
+    """What the gate needs to know of the run."""
 
-    OTHER_NODE = enum.auto()
-    PENDING_AS_PLANNED = enum.auto()
-    SPARE_LEFT_CORDONED = enum.auto()
-    AWAITS_NEW_NODE = enum.auto()
-    NEEDS_UNCORDON = enum.auto()
-    NOWHERE = enum.auto()
+    stays_cordoned: bool = False
+    """Whether the run is meant to end with the node cordoned."""
+    has_foreign_cordon: bool = False
+    left_cordoned: frozenset[str] = frozenset()
+    """The earlier nodes of the run that the user chose to leave cordoned."""
+    accepts_pending: bool = False
+    """Whether the user has accepted that the member waits for the uncordon, against the plan."""
+    fellows: tuple[str, ...] = ()
+    """The names of the ensemble's other members that have yet to be evicted from the node."""
+    is_simulated: bool = False
+    """Whether the review has placed the member itself, because the snapshot does not show the run's earlier moves."""
 
 
 def evaluate_schedulable_gate(
@@ -48,17 +55,10 @@ def evaluate_schedulable_gate(
     planned: PlannedMember | None,
     now: float,
     *,
-    stays_cordoned: bool,
     options: Options,
-    left_cordoned: frozenset[str] = frozenset(),
-    accepts_pending: bool = False,
-    fellows: Sequence[str] = (),
+    landing: LandingInput,
 ) -> Gate:
-    """Require a node that can take the member.
-
-    Waiting for the uncordon is allowed only if the plan predicted it, the user left the spare node cordoned, or the
-    user `accepts_pending`. It is not allowed before the `fellows` have left, whose eviction would wait for this member.
-    """
+    """Require that the member's data is safe, and that a node can take the member, now or after a known wait."""
     name = GateName.SCHEDULABLE
     for observation, subject in ((snapshot.nodes, "Node"), *_list_storage_observations(snapshot, pod)):
         if not observation.is_fresh(now):
@@ -66,101 +66,195 @@ def evaluate_schedulable_gate(
             reason = observation.reason or describe_stale(subject)
             return Gate(name, status, reason, observation.at, is_unread=observation.has_failed)
 
-    at = snapshot.nodes.at
-    placement = find_placement(pod, build_drain_state(snapshot, node))
-    data_gate = check_volatile_data(
-        snapshot, ensemble, pod, planned, options, now, leaves_node=not placement.needs_uncordon
-    )
-    if data_gate is not None:
+    data_gate = check_volatile_data(snapshot, ensemble, pod, planned, options, now)
+    if data_gate is not None and data_gate.final:
         return data_gate
-    if is_eviction_acknowledged(snapshot, ensemble, pod, options.acknowledged):
-        return Gate(name, GateStatus.OK, "Its data is safe, and its rejoin is not awaited", at)
-
-    cordoned: list[str] = []
-    if not placement.nodes:
-        cordoned = [other for other in find_uncordon_candidates(pod, snapshot) if other != node]
-    spares = [] if stays_cordoned else [other for other in cordoned if other in left_cordoned]
-    fit = _classify_fit(placement, planned, options, cordoned, spares)
-    evidence = _describe_fit(fit, placement, pod.name, node, spares, stays_cordoned=stays_cordoned)
-
-    if fit is _Fit.AWAITS_NEW_NODE:
-        action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and leave it Pending until a node joins")
-        return Gate(
-            name,
-            GateStatus.WAITING,
-            evidence,
-            at,
-            remedy="Waiting for a replacement node to become Ready",
-            action=action,
+    if is_eviction_acknowledged(snapshot, ensemble, pod, options.acknowledged) or landing.is_simulated:
+        return data_gate or Gate(
+            name, GateStatus.OK, "Its data is safe, and its rejoin is not awaited", snapshot.nodes.at
         )
-    is_unplanned = fit in (_Fit.NEEDS_UNCORDON, _Fit.NOWHERE)
-    blocks_fellows = bool(fellows) and placement.needs_uncordon
-    if not is_unplanned and not blocks_fellows:
-        return Gate(name, GateStatus.OK, evidence, at)
 
-    if blocks_fellows:
-        evidence = f"No other node fits {pod.name}, and {summarize_names(fellows)} cannot leave while it is Pending"
-    fits_own_node = not blocks_fellows and placement.is_known and _fits_after_uncordon(snapshot, pod)
-    if fits_own_node and accepts_pending:
-        return Gate(name, GateStatus.OK, f"No other node fits. Pending until {node} is uncordoned, as accepted", at)
-
-    if cordoned:
-        action = Action(ActionKind.UNCORDON, cordoned[0], f"uncordon {cordoned[0]} so that {pod.name} can be scheduled")
-    else:
-        action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and leave it Pending until the uncordon")
-    return replace(Gate.blocked_until(action, name, evidence, at), fits_own_node=fits_own_node)
+    room_gate = _check_room(snapshot, ensemble, pod, node, planned, options, landing)
+    return room_gate if data_gate is None else _combine_gates(data_gate, room_gate)
 
 
-def _fits_after_uncordon(snapshot: ClusterSnapshot, pod: Pod) -> bool:
-    """Return whether the member could return to its node. A taint or a label may have changed since it came there."""
-    state = replace(build_drain_state(snapshot, pod.node), drained_node="", uncordoned=frozenset({pod.node}))
-    node = state.nodes.get(pod.node)
-    return node is not None and find_free_node(pod, (node,), state) is not None
+def _combine_gates(data_gate: Gate, room_gate: Gate) -> Gate:
+    """Return the gate that decides. One override opens both, so it must show every risk."""
+    if data_gate.is_open and not room_gate.is_open:
+        return room_gate
+    evidence = data_gate.evidence if room_gate.is_open else f"{data_gate.evidence}. {room_gate.evidence}"
+    return replace(data_gate, evidence=evidence, awaits_new_node=room_gate.awaits_new_node)
 
 
-def _classify_fit(
-    placement: Placement, planned: PlannedMember | None, options: Options, cordoned: list[str], spares: list[str]
-) -> _Fit:
-    """Decide where the replacement pod goes.
+class _UnplacedMember(Struct, frozen=True):
+    """A member that no other node can take now."""
 
-    `cordoned` are the nodes that would fit if they were uncordoned, and `spares` those that the user left so.
-    """
+    snapshot: ClusterSnapshot
+    pod: Pod
+    planned: PlannedMember | None
+    placement: Placement
+    drain: Drain
+    outlook: Outlook
+
+    def open_gate(self, evidence: str) -> Gate:
+        return Gate(GateName.SCHEDULABLE, GateStatus.OK, evidence, self.snapshot.nodes.at)
+
+    def close_gate(self, evidence: str, consequence: str, *codes: str) -> Gate:
+        """Return a blocked gate that an uncordon of another node, an override or these codes would open."""
+        name = self.pod.name
+        if cordoned := self.list_cordoned_spares():
+            action = Action(ActionKind.UNCORDON, cordoned[0], f"uncordon {cordoned[0]} so that {name} can be scheduled")
+        else:
+            action = Action(ActionKind.OVERRIDE, name, f"evict {name} and leave it Pending {consequence}")
+        gate = Gate.blocked_until(action, GateName.SCHEDULABLE, evidence, self.snapshot.nodes.at)
+        return replace(gate, resume_flags=format_acknowledgment(*codes))
+
+    def list_cordoned_spares(self) -> list[str]:
+        return [name for name in find_uncordon_candidates(self.pod, self.snapshot) if name != self.drain.node.name]
+
+    def list_missing_codes(self) -> list[str]:
+        """Return the codes that the member's wait needs, and that are not acknowledged."""
+        acknowledged = self.drain.options.acknowledged
+        codes: list[str] = []
+        if self.outlook.code is not None and self.outlook.code not in acknowledged:
+            codes.append(self.outlook.code)
+
+        keys = (self.pod.key,) if self.planned is None else (self.pod.key, self.planned.pod)
+        accepts_no_return = any(format_no_return_code(key) in acknowledged for key in keys)
+        if self.outlook.obstacle is not None and not accepts_no_return:
+            codes.append(format_no_return_code(self.pod))
+        return codes
+
+
+def _check_room(
+    snapshot: ClusterSnapshot,
+    ensemble: Ensemble,
+    pod: Pod,
+    node: str,
+    planned: PlannedMember | None,
+    options: Options,
+    landing: LandingInput,
+) -> Gate:
+    at = snapshot.nodes.at
+    state = build_drain_state(snapshot, node)
+    placement = find_placement(pod, state)
     if placement.nodes:
-        return _Fit.OTHER_NODE
-    if planned is not None and planned.placement.needs_uncordon:
-        return _Fit.PENDING_AS_PLANNED
-    if spares:
-        return _Fit.SPARE_LEFT_CORDONED
-    if options.until is Until.REPLACED:
-        return _Fit.AWAITS_NEW_NODE
-    return _Fit.NEEDS_UNCORDON if cordoned else _Fit.NOWHERE
+        return Gate(GateName.SCHEDULABLE, GateStatus.OK, _describe_room(placement), at)
+
+    own_node = snapshot.find_any_node(node).value
+    if own_node is None:
+        return Gate(GateName.SCHEDULABLE, GateStatus.WAITING, _describe_rejections(pod, node, placement), at)
+
+    fellows = (other for other in snapshot.get_member_pods(ensemble) if other.name in landing.fellows)
+    if movable := next((other for other in fellows if find_placement(other, state).nodes), None):
+        evidence = f"No other node fits {pod.name}, so {movable.name} leaves first"
+        return Gate(GateName.SCHEDULABLE, GateStatus.WAITING, evidence, at)
+
+    drain = Drain(
+        own_node,
+        options,
+        has_foreign_cordon=landing.has_foreign_cordon,
+        stays_cordoned=landing.stays_cordoned,
+        fellows=landing.fellows,
+    )
+    member = _UnplacedMember(snapshot, pod, planned, placement, drain, find_outlook(pod, state, drain))
+    if drain.fellows or member.outlook.until is PendingUntil.NEW_NODE:
+        return _check_new_node(member)
+    return _check_own_node(member, landing)
 
 
-def _describe_fit(
-    fit: _Fit, placement: Placement, pod: str, node: str, spares: list[str], *, stays_cordoned: bool
-) -> str:
-    pinned_note = f" (its volume is bound to {node})" if placement.pinned else ""
-    match fit:
-        case _Fit.OTHER_NODE:
-            first, *more = placement.nodes
-            text = f"Fits on {first}"
-            if more:
-                text += f" and {format_count(len(more), 'other node')}"
-            return f"{text}; {placement.caveat}" if placement.caveat else text
-        case _Fit.PENDING_AS_PLANNED:
-            until = "you uncordon a node" if stays_cordoned else f"{node} is uncordoned"
-            return f"No other node fits{pinned_note}. Pending until {until}, as planned"
-        case _Fit.SPARE_LEFT_CORDONED:
-            return f"{spares[0]} was left cordoned, so {pod} stays Pending until {node} is uncordoned"
-        case _Fit.AWAITS_NEW_NODE:
-            return f"No node has room for {pod} yet"
-        case _Fit.NEEDS_UNCORDON:
-            return f"No node has room for {pod} any more"
-        case _Fit.NOWHERE:
-            verb = "is known to fit" if placement.caveat else "fits"
-            text = f"No other node {verb} {pod}{pinned_note}"
-            reasons = "; ".join(f"{name}: {reason}" for name, reason in placement.rejections[:3] if name != node)
-            return f"{text}. {reasons}" if reasons else text
+def _check_new_node(member: _UnplacedMember) -> Gate:
+    """Let the member wait for an autoscaler, if the user or Karpenter's label says that there is one."""
+    pod = member.pod.name
+    fellows = member.drain.fellows
+    outlook = member.outlook
+
+    evidence = f"No other node fits {pod}"
+    if not member.placement.is_known:
+        evidence = _describe_rejections(member.pod, member.drain.node.name, member.placement)
+    elif fellows:
+        evidence += f", and {summarize_names(fellows)} cannot leave while it is Pending"
+    if outlook.obstacle is not None:
+        evidence += f". {outlook.obstacle}"
+
+    consequence = "until a node joins"
+    if not member.placement.is_known or (fellows and not outlook.can_move_on):
+        return member.close_gate(evidence, consequence)
+    if codes := member.list_missing_codes():
+        gate = member.close_gate(evidence, consequence, *codes)
+    else:
+        gate = member.open_gate("No other node fits. Pending until a new node joins")
+    return replace(gate, awaits_new_node=True)
+
+
+def _check_own_node(member: _UnplacedMember, landing: LandingInput) -> Gate:
+    """Let the member wait for its node, or for that node's replacement, if it fits there and that is expected."""
+    pod = member.pod.name
+    node = member.drain.node.name
+    outlook = member.outlook
+    wait = describe_pending_until(outlook.until, node)
+
+    if outlook.obstacle is not None:
+        evidence = f"No other node fits {pod}, and {outlook.obstacle}"
+        if codes := member.list_missing_codes():
+            return member.close_gate(evidence, "until a node fits it", *codes)
+        return member.open_gate(f"{evidence} (acknowledged)")
+
+    if member.planned is not None and member.planned.placement.needs_uncordon:
+        return member.open_gate(
+            f"No other node fits{_describe_pinning(member.placement, node)}. Pending {wait}, as planned"
+        )
+
+    cordoned = member.list_cordoned_spares()
+    spares = [name for name in cordoned if name in landing.left_cordoned]
+    if spares and not landing.stays_cordoned:
+        return member.open_gate(f"{spares[0]} was left cordoned, so {pod} stays Pending {wait}")
+    if outlook.until is PendingUntil.REPLACEMENT:
+        return _await_replacement(member)
+
+    fits_own_node = member.placement.is_known
+    if fits_own_node and landing.accepts_pending:
+        return member.open_gate(f"No other node fits. Pending {wait}, as accepted")
+
+    evidence = f"No node has room for {pod} any more"
+    if not cordoned:
+        evidence = _describe_rejections(member.pod, node, member.placement)
+    codes = [NO_LANDING_CODE] if fits_own_node and outlook.until is PendingUntil.UNCORDON else []
+    return replace(member.close_gate(evidence, "until the uncordon", *codes), fits_own_node=fits_own_node)
+
+
+def _await_replacement(member: _UnplacedMember) -> Gate:
+    """Return the gate while the room that the plan expected on an earlier node's replacement is missing."""
+    pod = member.pod.name
+    can_use_new_node = member.outlook.can_move_on and not member.drain.has_foreign_cordon
+    return Gate(
+        GateName.SCHEDULABLE,
+        GateStatus.WAITING,
+        f"No node has room for {pod} yet",
+        member.snapshot.nodes.at,
+        remedy="Waiting for a replacement node to become Ready",
+        action=Action(ActionKind.OVERRIDE, pod, f"evict {pod} and leave it Pending until a node joins"),
+        resume_flags=format_acknowledgment(NEW_NODE_CODE) if can_use_new_node else (),
+    )
+
+
+def _describe_room(placement: Placement) -> str:
+    first, *more = placement.nodes
+    text = f"Fits on {first}"
+    if more:
+        text += f" and {format_count(len(more), 'other node')}"
+    return f"{text}; {placement.caveat}" if placement.caveat else text
+
+
+def _describe_pinning(placement: Placement, node: str) -> str:
+    return f" (its volume is bound to {node})" if placement.pinned else ""
+
+
+def _describe_rejections(pod: Pod, node: str, placement: Placement) -> str:
+    verb = "is known to fit" if placement.caveat else "fits"
+    text = f"No other node {verb} {pod.name}{_describe_pinning(placement, node)}"
+    reasons = "; ".join(f"{name}: {reason}" for name, reason in placement.rejections[:3] if name != node)
+    return f"{text}. {reasons}" if reasons else text
 
 
 def _list_storage_observations(snapshot: ClusterSnapshot, pod: Pod) -> tuple[tuple[Observation[object], str], ...]:
@@ -177,8 +271,6 @@ def check_volatile_data(
     planned: PlannedMember | None,
     options: Options,
     now: float,
-    *,
-    leaves_node: bool,
 ) -> Gate | None:
     """Return the Schedulable gate of a member whose data does not survive the eviction, or None if it does.
 
@@ -187,19 +279,30 @@ def check_volatile_data(
     """
     name = GateName.SCHEDULABLE
     at = snapshot.nodes.at
+    leaves_node = data_loss.can_leave_node(snapshot, pod)
     loses_node = options.until is Until.REPLACED
     loss_reason = data_loss.data_loss_reason(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
     if loss_reason:
         if data_loss.is_loss_accepted(snapshot, ensemble, pod, options, planned):
             return Gate(name, GateStatus.OK, f"{loss_reason} (accepted)", at)
-        remedy = f"Abort, then start again with --acknowledge {data_loss.format_data_loss_code(pod)}"
-        return Gate(name, GateStatus.BLOCKED, loss_reason, at, remedy=remedy, remedy_kind=RemedyKind.OPTION, final=True)
+        code = data_loss.format_data_loss_code(pod)
+        return Gate(
+            name,
+            GateStatus.BLOCKED,
+            loss_reason,
+            at,
+            remedy=f"Abort, then start again with --acknowledge {code}",
+            remedy_kind=RemedyKind.OPTION,
+            final=True,
+            resume_flags=format_acknowledgment(code),
+        )
 
     volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
     if not volatile:
         return None
 
-    reason = f"{pod.name} loses its data and resyncs from the leader: {data_loss.describe_dirs(volatile)}"
+    verb = "may lose its data and resync" if data_loss.is_on_host_path(volatile) else "loses its data and resyncs"
+    reason = f"{pod.name} {verb} from the leader: {data_loss.describe_dirs(volatile)}"
     members = snapshot.list_members(ensemble)
     down = [member.pod.name for member in members if member.pod.uid != pod.uid and not member.report.is_serving(now)]
     down += [server.host for server in find_voters_without_pod(members, snapshot.get_config(ensemble))]

@@ -20,6 +20,16 @@ ELECTIONS_CODE = "elections"
 """The acknowledgment code that accepts further elections without a pause. `--yes` implies it."""
 NO_LANDING_CODE = "no-landing"
 """The code for a member that fits only on its own node. `--yes` acknowledges it, so that the run does not pause."""
+NO_RETURN_CODE = "no-return"
+"""The code for a member that fits on no other node, and that its own node would not take back."""
+NEW_NODE_CODE = "new-node"
+"""The code that lets a member wait for a node that an autoscaler is to add, with --until replaced."""
+TWO_WAITING_CODE = "two-waiting"
+"""The code that lets a member wait for a new node, so that another one can leave the same node after it."""
+TERMINATING_NODE_CODE = "terminating-node"
+"""The code that lets a run drain a node which another program has tainted for termination."""
+NEW_NODE_TIMEOUT = 600.0
+"""The seconds for which a member waits for a new node before its old one is given back."""
 
 
 class HoldKind(enum.StrEnum):
@@ -195,6 +205,10 @@ class Options(Struct, frozen=True):
         """Whether a cordon also sets the annotations that keep autoscalers from removing the node."""
         return self.keep_node or self.until is Until.REBOOTED
 
+    @property
+    def new_node_timeout(self) -> float:
+        return min(NEW_NODE_TIMEOUT, self.timeout or NEW_NODE_TIMEOUT)
+
 
 class OptionChanges(Struct, frozen=True):
     """The options that a resume can change. None keeps the run's own value."""
@@ -204,6 +218,12 @@ class OptionChanges(Struct, frozen=True):
     until: Until | None = None
     hold_timeout: float | None = None
     timeout: float | None = None
+    spare: int | None = None
+    accept_outage: bool | None = None
+    force: bool | None = None
+    delete_emptydir_data: bool | None = None
+    ignore_daemonsets: bool | None = None
+    skip_wait_for_delete_timeout: int | None = None
     no_wait_for: frozenset[NodeCheck] = frozenset()
     """The node checks to turn off, in addition to the run's own."""
     acknowledged: frozenset[str] = frozenset()

@@ -24,6 +24,8 @@ class UnplannedKind(enum.StrEnum):
     MEMBER_DOWN = "unplanned-member-down"
     REBOOT = "unplanned-reboot"
     POD_LANDED = "pod-landed"
+    STILL_DOWN = "member-still-down"
+    DATA_LOST = "data-loss-accepted"
 
 
 class UnplannedEvent(Struct, frozen=True, omit_defaults=True):
@@ -65,6 +67,10 @@ class UnplannedEvent(Struct, frozen=True, omit_defaults=True):
                 return f"{names} rebooted unexpectedly"
             case UnplannedKind.POD_LANDED:
                 return f"{names} landed on {self.subject} during its maintenance, because someone uncordoned it"
+            case UnplannedKind.STILL_DOWN:
+                return f"{names} did not rejoin, and had been down before the eviction too"
+            case UnplannedKind.DATA_LOST:
+                return f"{names} lost the only copy of the data (acknowledged)"
 
 
 class EnsembleCondition(Struct, frozen=True):
@@ -96,6 +102,8 @@ class RunOutcome(Struct, frozen=True):
     is_degraded: bool = False
     """Whether the run is done, but an ensemble is degraded."""
     is_resumable: bool = False
+    resume_flags: tuple[str, ...] = ()
+    """The arguments with which a resume would not wait where the run has stopped. A report lacks them."""
     namespace: str = ""
     """The namespace of the run's Lease."""
     not_back: tuple[str, ...] = ()

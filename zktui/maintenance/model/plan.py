@@ -93,11 +93,30 @@ class Finding(Struct, frozen=True):
     """The command line contained in `remedy`, if any."""
     ensemble: EnsembleKey | None = None
     """For a stop that keeps members from restarting, whose members they are."""
+    flag: str | None = None
+    """The switch that resolves the finding, if one does."""
 
     @classmethod
     def to_acknowledge(cls, level: FindingLevel, text: str, remedy: str, code: str) -> Finding:
         """Return a finding that keeps a run from starting until `--acknowledge` names its code."""
         return cls(level, text, remedy, code, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION)
+
+    @classmethod
+    def to_allow_with(cls, flag: str, text: str, code: str) -> Finding:
+        """Return a stop that this switch lifts."""
+        return cls(FindingLevel.STOP, text, f"use {flag}", code, remedy_kind=RemedyKind.OPTION, flag=flag)
+
+    @property
+    def resume_flags(self) -> tuple[str, ...]:
+        """The arguments with which a run goes on despite the finding. Empty if there are none."""
+        if self.needs_acknowledgment:
+            return format_acknowledgment(self.code)
+        return (self.flag,) if self.flag is not None else ()
+
+
+def format_acknowledgment(*codes: str) -> tuple[str, ...]:
+    """Return the arguments that acknowledge these codes."""
+    return tuple(argument for code in codes for argument in ("--acknowledge", code))
 
 
 class DrainAction(enum.StrEnum):
@@ -126,6 +145,8 @@ class Placement(Struct, frozen=True):
     """Whether the member's volume is bound to the drained node, so that it can be scheduled only there."""
     caveat: str = ""
     """A description of failed reads that could still rule out `nodes`, or that alone leave it empty."""
+    replaced: tuple[str, ...] = ()
+    """Those of `nodes` that the run will have deleted by then. Each stands for its replacement."""
 
     @property
     def is_known(self) -> bool:
@@ -135,6 +156,24 @@ class Placement(Struct, frozen=True):
     @property
     def needs_uncordon(self) -> bool:
         return not self.nodes
+
+    @property
+    def destinations(self) -> tuple[str, ...]:
+        """The nodes as they are named to users."""
+        return tuple(f"replacement of {name}" if name in self.replaced else name for name in self.nodes)
+
+
+class PendingUntil(enum.StrEnum):
+    """What ends the wait of a member that no other node can take. The values appear in JSON."""
+
+    UNCORDON = "uncordon"
+    """The run uncordons the member's node."""
+    USER_UNCORDON = "user-uncordon"
+    """The run leaves the node cordoned."""
+    REPLACEMENT = "replacement"
+    """The node is deleted, and its replacement joins."""
+    NEW_NODE = "new-node"
+    """An autoscaler adds a node for the Pending pod. The old node is kept meanwhile, and given back if none comes."""
 
 
 class PlannedMember(Struct, frozen=True):
@@ -161,6 +200,8 @@ class PlannedMember(Struct, frozen=True):
     """
     gates: tuple[Gate, ...] = ()
     """The gates at the review. Most will have changed by the time the member is evicted."""
+    pending_until: PendingUntil | None = None
+    """What the member waits for, or None if another node can take it."""
 
 
 class NodePlan(Struct, frozen=True):
@@ -171,6 +212,8 @@ class NodePlan(Struct, frozen=True):
     members: tuple[PlannedMember, ...]
     others: tuple[PodDrainVerdict, ...]
     findings: tuple[Finding, ...] = ()
+    needs_replacement: bool = False
+    """Whether the run deletes the node, and expects a new one in its place."""
 
     @property
     def has_known_pods(self) -> bool:
@@ -195,7 +238,7 @@ class PlanStep(Struct, frozen=True):
     """One step of the simulated run. The numbers refer to the PDB and the ensemble of the pod that moves."""
 
     node: str
-    """For a REJOIN step, the node on which the member is expected to serve again."""
+    """For a REJOIN step, the node on which the member is expected to serve again, or "" for a new node."""
     kind: PlanStepKind
     pod: str = ""
     namespace: str = ""
@@ -261,12 +304,17 @@ class Plan(Struct, frozen=True):
     """The shortest session timeout known to be possible, in seconds, or None if no member moves."""
     has_control_plane: bool = False
     """Whether --exec or --until applies to a control-plane node."""
+    has_autoscaler: bool = False
+    """Whether a node shows a sign of an autoscaler."""
 
     def name_pod(self, pod: PodKey) -> str:
         """Return a member's name, with its namespace if the plan spans several, where names often repeat."""
         member_pods = [member.pod for node in self.nodes for member in node.members]
         is_qualified = any(key.namespace != pod.namespace for key in (*self.ensembles, *member_pods))
         return f"{pod.namespace}/{pod.name}" if is_qualified else pod.name
+
+    def was_cordoned(self, node: str) -> bool:
+        return any(planned.name == node and planned.was_cordoned for planned in self.nodes)
 
     @property
     def node_checks(self) -> tuple[NodeCheck, ...]:
@@ -382,6 +430,10 @@ class Gate(Struct, frozen=True):
     """Whether it is closed because a read has failed."""
     fits_own_node: bool = False
     """Whether it is closed only because the member would wait for the uncordon, which the plan did not foresee."""
+    awaits_new_node: bool = False
+    """Whether the member, once evicted, waits for a new node while its own is kept."""
+    resume_flags: tuple[str, ...] = ()
+    """The arguments of `zktui resume` that would open the gate, if any would."""
 
     @classmethod
     def blocked_until(cls, action: Action, name: GateName, evidence: str, at: float) -> Gate:

@@ -169,6 +169,10 @@ class PodRun(Struct, frozen=True):
     is_late: bool = False
     """Whether a resume was the first to list the pod, so that it may have arrived after the node was drained."""
     is_held_by_finalizer: bool = False
+    awaits_new_node: bool = False
+    """Whether the member has no room, and is evicted so that an autoscaler adds a node. See `engine.new_node`."""
+    was_down: bool = False
+    """Whether the member was not serving before its eviction. See `engine.down_members`."""
 
     @property
     def is_server(self) -> bool:
@@ -266,6 +270,8 @@ class Run(Struct, frozen=True):
     """One clause on why the run paused itself or ended. Empty if the user paused it."""
     reason_code: str = ""
     """Identifies `reason` for programs, such as "timeout", if the run paused itself or failed."""
+    resume_flags: tuple[str, ...] = ()
+    """The arguments of `zktui resume` that would end the wait at which the run failed, if any would."""
     in_flight: str = ""
     """A description of the change that was sent and has no reply yet, or "" if there is none."""
     pausing: bool = False
@@ -302,6 +308,12 @@ class Run(Struct, frozen=True):
     @property
     def is_on_last_node(self) -> bool:
         return self.current == len(self.nodes) - 1
+
+    @property
+    def keeps_foreign_cordon(self) -> bool:
+        """Whether the current node was cordoned before the run, which therefore does not uncordon it."""
+        node = self.node
+        return node is not None and not node.cordoned_by_us and self.plan.was_cordoned(node.name)
 
     @property
     def has_running_command(self) -> bool:

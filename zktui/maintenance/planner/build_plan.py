@@ -13,18 +13,22 @@ from dataclasses import dataclass, field
 from zktui.core.advice import command_hints
 from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Node, Pod
-from zktui.core.zookeeper.types import Ensemble, Member, ServerRole
+from zktui.core.zookeeper.types import Ensemble, ServerRole
+from zktui.maintenance.gates.autoscalers import has_autoscaler_sign
+from zktui.maintenance.gates.capacity_check import is_replacement_awaited
+from zktui.maintenance.gates.data_loss import can_leave_node, find_volatile_data, is_on_host_path, is_only_copy
 from zktui.maintenance.gates.down_ensembles import find_down_stop, is_ensemble_down, is_stopped_without_quorum
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
+from zktui.maintenance.gates.foreign_disruptions import list_waived_nodes
 from zktui.maintenance.gates.remediations import build_out_of_service_action
-from zktui.maintenance.model.options import NO_LANDING_CODE, HoldKind, Options
+from zktui.maintenance.gates.schedulable import LandingInput
+from zktui.maintenance.model.options import HoldKind, Options
 from zktui.maintenance.model.plan import (
     DrainAction,
     Finding,
     FindingLevel,
     Gate,
     NodePlan,
-    Placement,
     Plan,
     PlannedMember,
     PodDrainVerdict,
@@ -36,6 +40,7 @@ from zktui.maintenance.planner.gate_forecast import find_closed_gate
 from zktui.maintenance.planner.members_first import explain_members_first
 from zktui.maintenance.planner.node_order import count_elections, describe_order_reason, order_nodes
 from zktui.maintenance.planner.pdb_deadlock import find_deadlocks, find_preemptions
+from zktui.maintenance.planner.pending_members import explain_pending, explain_shared_wait
 from zktui.maintenance.planner.preflight import (
     check_autoscalers,
     check_ensemble,
@@ -43,6 +48,7 @@ from zktui.maintenance.planner.preflight import (
     check_member,
     check_member_data,
     check_permissions,
+    check_termination,
 )
 from zktui.maintenance.planner.simulation import SimulatedMove, Simulation
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
@@ -51,9 +57,8 @@ from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_s
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.util.structs import replace
-from zktui.util.text import format_count, join_names, summarize_names
+from zktui.util.text import format_count, summarize_names
 
-TWO_WAITING_CODE = "two-waiting"
 _ADD_NODE_REMEDY = "add a node, or uncordon one that is not in this plan"
 _MAX_COUNTED_SAVINGS = 10
 """In the worst case, the members move at every node. Simulating all of that would take quadratic time."""
@@ -84,7 +89,7 @@ def build_plan(
         findings.append(_describe_no_ensemble(snapshot, selections))
     findings += _check_cluster(snapshot, plan_ensembles, selections, options)
 
-    order = order_nodes(snapshot, requested, plan_ensembles)
+    order = order_nodes(snapshot, requested, plan_ensembles, terminating=list_waived_nodes(requested, options))
     simulation = Simulation(snapshot, plan_ensembles, options, selections, order=order.names).run()
     builder = _NodePlanBuilder(
         snapshot=snapshot,
@@ -123,6 +128,7 @@ def build_plan(
         savings=_describe_savings(simulation, requested),
         client_impact=assess_client_impact(moved_pods, options) if moved_pods else None,
         session_timeout=min(session_timeouts, default=None),
+        has_autoscaler=any(map(has_autoscaler_sign, snapshot.nodes.value or ())),
     )
     if not plan.can_start:
         return plan
@@ -158,14 +164,15 @@ def _check_cluster(
             yield stop
             yield from check_lease(snapshot, ensemble.namespace)
         else:
-            yield from check_ensemble(snapshot, ensemble, options, has_moves=bool(leaving))
+            yield from check_ensemble(snapshot, ensemble, options, selections.keys(), has_moves=bool(leaving))
     yield from check_autoscalers(snapshot, ensembles, options)
 
 
 def _check_repeated_moves(simulation: Simulation) -> Iterable[Finding]:
     if repeated := sum(count > 1 for count in Counter(simulation.evicted).values()):
         text = f"{format_count(repeated, 'member')} will be evicted more than once: no other node has capacity"
-        yield Finding(FindingLevel.WARN, text, _ADD_NODE_REMEDY, code="moves-twice")
+        loses_data = any(_loses_data_elsewhere(simulation.snapshot, move) for move in simulation.moves)
+        yield Finding(FindingLevel.WARN, text, "" if loses_data else _ADD_NODE_REMEDY, code="moves-twice")
 
 
 def _describe_no_ensemble(snapshot: ClusterSnapshot, selections: dict[str, DrainSelection]) -> Finding:
@@ -243,7 +250,8 @@ class _NodePlanBuilder:
         selection = self.selections[name]
         findings = (
             *self._check_node(name, node, others),
-            *self._check_multiple_pending(name, visit.moves),
+            *check_termination(self.snapshot, name, self.options),
+            *self._check_shared_waits(name, visit.moves),
             *find_deadlocks(self.snapshot, drained, visit.scheduling.drain(name), selection, self.options),
             *find_preemptions(drained, selection, self.snapshot.list_member_pods(self.ensembles)),
         )
@@ -255,6 +263,7 @@ class _NodePlanBuilder:
             members=members,
             others=others,
             findings=findings,
+            needs_replacement=node is not None and is_replacement_awaited(node, self.options),
         )
         return replace(plan, findings=(*findings, *explain_members_first(self.snapshot, plan, self.options)))
 
@@ -297,8 +306,7 @@ class _NodePlanBuilder:
         is_stopped = is_stopped_without_quorum(self.snapshot, ensemble, pod)
         if not is_stopped:
             findings += check_member(self.snapshot, ensemble, member, self.options)
-        may_leave = move.is_displaced or not move.placement.needs_uncordon
-        findings += check_member_data(self.snapshot, ensemble, pod, self.options, leaves_node=may_leave)
+        findings += check_member_data(self.snapshot, ensemble, pod, self.options)
         if not is_stopped:
             findings += self._check_placement(name, move)
 
@@ -315,95 +323,67 @@ class _NodePlanBuilder:
             connections=report.connections,
             watches=detail.watches if detail is not None else None,
             ephemerals=sessions.ephemerals if sessions is not None else None,
+            pending_until=move.outlook.until if move.outlook is not None else None,
         )
-        return replace(planned, gates=self._evaluate_gates(name, ensemble, member, planned))
+        return replace(planned, gates=self._evaluate_gates(name, move, planned))
 
-    def _evaluate_gates(
-        self, name: str, ensemble: Ensemble, member: Member, planned: PlannedMember
-    ) -> tuple[Gate, ...]:
-        stays_cordoned = self._stays_cordoned(name)
+    def _evaluate_gates(self, name: str, move: SimulatedMove, planned: PlannedMember) -> tuple[Gate, ...]:
+        is_left_cordoned = move.has_foreign_cordon or self.options.hold.kind is HoldKind.LEAVE
+        landing = LandingInput(
+            stays_cordoned=name == self.order[-1] and is_left_cordoned,
+            has_foreign_cordon=move.has_foreign_cordon,
+            fellows=move.fellows,
+        )
         request = GateInput(
-            ensemble=ensemble,
-            pod=member.pod.key,
+            ensemble=move.ensemble,
+            pod=move.member.pod.key,
             node=name,
             options=self.options,
             holder="",
             leases={},
             planned=planned,
-            stays_cordoned=stays_cordoned,
+            landing=landing,
+            waived_nodes=list_waived_nodes(self.order, self.options),
         )
         return evaluate_gates(self.snapshot, request, self._now)
 
-    def _stays_cordoned(self, name: str) -> bool:
-        return name == self.order[-1] and self.options.hold.kind is HoldKind.LEAVE
-
     def _check_placement(self, name: str, move: SimulatedMove) -> Iterable[Finding]:
-        placement: Placement = move.placement
         if self.snapshot.nodes.value is None:
             return  # The placement is unknown, which the plan reports only once.
 
-        pod = move.member.pod.name
-        later_nodes = summarize_names(move.risky_nodes, limit=2)
-        if placement.needs_uncordon:
-            yield self._explain_pending(name, move)
+        loses_data = _loses_data_elsewhere(self.snapshot, move)
+        if move.outlook is not None:
+            yield from explain_pending(name, move, move.outlook, self.options, loses_data_elsewhere=loses_data)
             return
 
+        placement = move.placement
+        pod = move.member.pod.name
+        later_nodes = summarize_names(move.risky_nodes, limit=2)
         if placement.caveat:
             text = f"{pod} may stay Pending until {name} is uncordoned: {placement.caveat}"
             yield Finding(FindingLevel.WARN, text, "check that you can list CSINodes", code="landing-unsure")
         if move.risky_nodes and len(move.risky_nodes) == len(placement.nodes):
             text = f"{pod} will be evicted again. It fits only on nodes that are drained later: {later_nodes}"
-            yield Finding(FindingLevel.WARN, text, _ADD_NODE_REMEDY, code="moves-twice")
+            yield Finding(FindingLevel.WARN, text, "" if loses_data else _ADD_NODE_REMEDY, code="moves-twice")
         elif move.risky_nodes:
             text = f"{pod} may be evicted again. It can be scheduled on a node that is drained later: {later_nodes}"
             yield Finding(FindingLevel.INFO, text, code="may-move-twice")
 
-    def _explain_pending(self, name: str, move: SimulatedMove) -> Finding:
-        """Return the warning about a member that no other node is known to fit."""
-        pod = move.member.pod.name
-        placement = move.placement
-        node = "a node" if self._stays_cordoned(name) else name
-        outlook = f"be down (Pending) until {node} is uncordoned"
-        if placement.caveat:
-            text = f"{pod} may {outlook}. Its placement is unknown: {placement.caveat}"
-            remedy = "plan again when that can be read"
-        elif move.is_displaced:
-            text = f"{pod} may {outlook}. Other pods leave first, and are likely to take its room"
-            remedy = "free capacity on another node, or keep the hold short"
-        elif placement.pinned:
-            text = f"{pod} will {outlook}. Its volume is bound to {name}"
-            remedy = "keep the hold short"
-        else:
-            text = f"{pod} will {outlook}. No other node fits it"
-            remedy = "add or uncordon a node that fits the pod"
-        return Finding(FindingLevel.WARN, text, remedy, code=NO_LANDING_CODE)
-
-    def _check_multiple_pending(self, name: str, moves: Sequence[SimulatedMove]) -> Iterable[Finding]:
-        """Report ensembles with several members that must wait for this node's uncordon.
-
-        While the first one waits, the "settled" gate blocks the eviction of the others.
-        """
+    def _check_shared_waits(self, name: str, moves: Sequence[SimulatedMove]) -> Iterable[Finding]:
+        if self.snapshot.nodes.value is None:
+            return
         for ensemble in self.ensembles:
-            own_moves = (move for move in moves if move.ensemble.key == ensemble.key)
-            pending = [move for move in own_moves if move.placement.rejections and move.placement.needs_uncordon]
-            if len(pending) > 1 and not is_ensemble_down(self.snapshot, ensemble):
-                yield _explain_multiple_pending(name, pending, self.options)
+            own_moves = [move for move in moves if move.ensemble.key == ensemble.key]
+            if finding := explain_shared_wait(name, own_moves, self.options):
+                yield finding
 
 
-def _explain_multiple_pending(name: str, pending: Sequence[SimulatedMove], options: Options) -> Finding:
-    pods = join_names(move.member.pod.name for move in pending)
-    remedy = "add or uncordon a node that fits"
-    if sum(not move.is_displaced for move in pending) <= 1:
-        text = f"{pods} may fit only on {name} once other pods have moved. The run would then wait for room"
-        return Finding(FindingLevel.WARN, text, remedy, TWO_WAITING_CODE)
-
-    text = f"Draining {name} would leave {pods} down together. No other node fits them"
-    if not all(move.placement.is_known for move in pending):
-        text = f"Draining {name} could leave {pods} down together. Their placement is unknown"
-    if TWO_WAITING_CODE in options.acknowledged:
-        return Finding(FindingLevel.WARN, text, remedy, TWO_WAITING_CODE, needs_acknowledgment=True)
-    remedy += f"; or --acknowledge {TWO_WAITING_CODE} to start and wait for room"
-    return Finding(FindingLevel.STOP, text, remedy, TWO_WAITING_CODE, needs_acknowledgment=True)
+def _loses_data_elsewhere(snapshot: ClusterSnapshot, move: SimulatedMove) -> bool:
+    """Return whether another node would cost the member the only copy of the data, so that no advice may add one."""
+    pod = move.member.pod
+    if not is_on_host_path(find_volatile_data(snapshot, move.ensemble, pod, leaves_node=True)):
+        return False
+    return is_only_copy(snapshot, move.ensemble, pod) and can_leave_node(snapshot, pod)
 
 
 def _explain_missing_node(name: str, observation: Observation[Node] | None) -> Finding:

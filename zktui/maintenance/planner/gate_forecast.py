@@ -1,7 +1,8 @@
 """The plan's verdict, derived from the gates that the run will evaluate.
 
 The nodes are visited in the plan's order. Each member's gates are evaluated on the review's snapshot, adjusted for
-what the run itself will have done by then: it holds the Lease, and the members that it has moved are healthy.
+what the run itself will have done by then: it holds the Lease, and the members that it has moved are healthy,
+unless they were crash-looping.
 """
 
 from __future__ import annotations
@@ -12,9 +13,15 @@ from typing import TypeVar
 from zktui.core.kube.objects import DisruptionBudget, Lease, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode, VoterView
+from zktui.maintenance.gates.down_ensembles import is_crashed
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
-from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
+from zktui.maintenance.gates.foreign_disruptions import (
+    find_foreign_disruptions,
+    format_terminating_code,
+    list_waived_nodes,
+)
 from zktui.maintenance.gates.restart_checks import RESTART_CODES
+from zktui.maintenance.gates.schedulable import LandingInput
 from zktui.maintenance.model.object_names import LEASE_NAME
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import (
@@ -25,7 +32,6 @@ from zktui.maintenance.model.plan import (
     Gate,
     GateName,
     NodePlan,
-    Placement,
     PlannedMember,
 )
 from zktui.maintenance.model.single_pod_budgets import MEMBER_NEEDS_NODE_CODE
@@ -51,17 +57,20 @@ def find_closed_gate(
     """
     snapshot = _assume_leases(snapshot, ensembles)
     # These have stops of their own, so no run starts unless they are acknowledged or gone.
-    options = replace(options, acknowledged=options.acknowledged | RESTART_CODES)
+    names = [node.name for node in nodes]
+    codes = RESTART_CODES | set(map(format_terminating_code, names))
+    options = replace(options, acknowledged=options.acknowledged | codes)
+    waived = list_waived_nodes(names, options)
 
     moved: set[str] = set()
     recovering: set[str] = set()
     for node in nodes:
         node_snapshot = replace(snapshot, target_nodes={node.name: snapshot.target_nodes[node.name]})
         wait = (
-            _find_disruption(_assume_recovered(node_snapshot, ensembles, moved), node, ensembles)
+            _find_disruption(_assume_recovered(node_snapshot, ensembles, moved), node, ensembles, waived)
             or _find_blocked_pod(snapshot, node, options, recovering)
             or _find_stranded_member(node)
-            or _evict_members(node_snapshot, node, ensembles, options, moved)
+            or _evict_members(node_snapshot, node, ensembles, options, moved, waived)
         )
         if wait is None:
             continue
@@ -73,9 +82,11 @@ def find_closed_gate(
     return None
 
 
-def _find_disruption(snapshot: ClusterSnapshot, node: NodePlan, ensembles: Sequence[Ensemble]) -> Finding | None:
+def _find_disruption(
+    snapshot: ClusterSnapshot, node: NodePlan, ensembles: Sequence[Ensemble], waived: frozenset[str]
+) -> Finding | None:
     for ensemble in ensembles:
-        if reasons := find_foreign_disruptions(snapshot, ensemble, evicted=frozenset()):
+        if reasons := find_foreign_disruptions(snapshot, ensemble, evicted=frozenset(), waived=waived):
             text = f"The run would pause at {node.name}: {reasons[0].text}"
             return Finding(FindingLevel.WARN, text, "wait for the other disruption to end", GATE_CLOSED_CODE)
     return None
@@ -115,7 +126,12 @@ def _find_stranded_member(node: NodePlan) -> Finding | None:
 
 
 def _evict_members(
-    snapshot: ClusterSnapshot, node: NodePlan, ensembles: Sequence[Ensemble], options: Options, moved: set[str]
+    snapshot: ClusterSnapshot,
+    node: NodePlan,
+    ensembles: Sequence[Ensemble],
+    options: Options,
+    moved: set[str],
+    waived: frozenset[str],
 ) -> Finding | None:
     """Add the node's members to `moved` as the run would evict them: always the first whose gates are all open."""
     by_key = {ensemble.key: ensemble for ensemble in ensembles}
@@ -126,7 +142,7 @@ def _evict_members(
     while remaining:
         current = _assume_recovered(snapshot, ensembles, moved | leaving)
         closed = [
-            _find_closed_member_gate(current, by_key[member.ensemble], member, node.name, options)
+            _find_closed_member_gate(current, by_key[member.ensemble], member, node.name, options, waived)
             for member in remaining
         ]
         gate = closed[0]
@@ -141,11 +157,14 @@ def _evict_members(
 
 
 def _find_closed_member_gate(
-    snapshot: ClusterSnapshot, ensemble: Ensemble, member: PlannedMember, node: str, options: Options
+    snapshot: ClusterSnapshot,
+    ensemble: Ensemble,
+    member: PlannedMember,
+    node: str,
+    options: Options,
+    waived: frozenset[str],
 ) -> Gate | None:
     leases = {namespace: lease.value for namespace, lease in snapshot.leases.items() if lease.value is not None}
-    # The simulation has already placed the member. The snapshot does not show the capacity that earlier moves free.
-    placed = replace(member, placement=Placement(nodes=()))
     request = GateInput(
         ensemble=ensemble,
         pod=member.pod,
@@ -153,7 +172,9 @@ def _find_closed_member_gate(
         options=options,
         holder=_SIMULATED_HOLDER,
         leases=leases,
-        planned=placed,
+        planned=member,
+        landing=LandingInput(is_simulated=True),
+        waived_nodes=waived,
     )
     # Evidence is evaluated as of the snapshot's start. The run reads everything again before it evicts.
     gates = evaluate_gates(snapshot, request, snapshot.at)
@@ -176,6 +197,7 @@ def _assume_recovered(
     snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], moved: Collection[str]
 ) -> ClusterSnapshot:
     """Assume that the moved members are healthy on other nodes, and that minReadySeconds has passed."""
+    moved = set(moved) - _list_stopped(snapshot, ensembles)
     moved_pods = [pod for pod in snapshot.list_member_pods(ensembles) if pod.uid in moved]
     configs = {key: replace(read, value=_recover_config(read.value, moved)) for key, read in snapshot.configs.items()}
     return replace(
@@ -186,6 +208,16 @@ def _assume_recovered(
         budgets=_change_objects(snapshot.budgets, lambda budget: _recover_budget(budget, moved_pods)),
         statefulsets=_change_objects(snapshot.statefulsets, lambda owner: replace(owner, min_ready_seconds=0)),
     )
+
+
+def _list_stopped(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> set[str]:
+    """Return the UIDs of the members whose new pods are expected to fail too."""
+    return {
+        member.pod.uid
+        for ensemble in ensembles
+        for member in snapshot.list_members(ensemble)
+        if is_crashed(snapshot, ensemble, member)
+    }
 
 
 def _change_objects(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import permutations
 
 from msgspec import Struct
@@ -22,6 +22,7 @@ MAX_PERMUTED_NODES = 7
 class OrderRule(enum.Enum):
     """The rules of "Node order" in docs/reference/planning.md, from the strongest to the weakest."""
 
+    TERMINATING_FIRST = enum.auto()
     EMPTY_FIRST = enum.auto()
     DOWN_FIRST = enum.auto()
     UNKNOWN_FIRST = enum.auto()
@@ -64,8 +65,10 @@ class _NodeMembers(Struct, frozen=True):
         return (*ranks, natural_sort_key(self.name))
 
 
-def order_nodes(snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequence[Ensemble]) -> NodeOrder:
-    """Put the nodes without members first, and order the rest for the fewest elections.
+def order_nodes(
+    snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequence[Ensemble], terminating: Collection[str] = ()
+) -> NodeOrder:
+    """Put the `terminating` nodes first, then those without members, and order the rest for the fewest elections.
 
     Ties go to the order that takes nodes without a leader first, by name. The exception is a leader whose voter view
     blocks the removal of all others: its node comes before theirs, at the cost of an election.
@@ -74,15 +77,21 @@ def order_nodes(snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequ
     def compute_cost(order: Sequence[_NodeMembers]) -> tuple[int, int, int]:
         degraded_delay = sum(position for position, node in enumerate(order) if node.is_degraded)
         blocking_delay = sum(position for position, node in enumerate(order) if node.blocking_leaders)
-        evicted = [pod.uid for node in order for pod in node.pods]
+        evicted = [pod.uid for node in (*urgent, *order) for pod in node.pods]
         return degraded_delay, blocking_delay, count_elections(snapshot, ensembles, evicted)
 
     nodes = sorted(_iter_node_members(snapshot, names, ensembles), key=lambda node: node.sort_key)
-    empty = [node for node in nodes if not node.pods]
-    occupied = [node for node in nodes if node.pods]
+    urgent = [node for node in nodes if node.name in terminating]
+    others = [node for node in nodes if node.name not in terminating]
+    empty = [node for node in others if not node.pods]
+    occupied = [node for node in others if node.pods]
     if 1 < len(occupied) <= MAX_PERMUTED_NODES and any(map(snapshot.find_leader, ensembles)):
         occupied = list(min(permutations(occupied), key=compute_cost))
-    return NodeOrder(tuple(node.name for node in empty + occupied), tuple(_iter_reasons(empty, occupied)))
+
+    reasons = list(_iter_reasons(empty, occupied))
+    if urgent and others:
+        reasons.insert(0, OrderReason(OrderRule.TERMINATING_FIRST, [node.name for node in urgent]))
+    return NodeOrder(tuple(node.name for node in urgent + empty + occupied), tuple(reasons))
 
 
 def _iter_node_members(
@@ -130,6 +139,8 @@ def describe_order_reason(reason: OrderReason, *, moves_once: bool) -> str:
     nodes = summarize_names(reason.nodes, limit=2)
     leaders = ", ".join(reason.leaders)
     match reason.rule:
+        case OrderRule.TERMINATING_FIRST:
+            return f"{nodes} before all others: another program is waiting to remove it"
         case OrderRule.EMPTY_FIRST if len(reason.nodes) == 1:
             return f"{nodes} first: it has no member, so {benefit}"
         case OrderRule.EMPTY_FIRST:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.discovery.remote_voters import allow_for_unseen_voters
@@ -13,11 +13,19 @@ from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, describe_vot
 from zktui.core.zookeeper.standalone import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.gates import data_loss
-from zktui.maintenance.gates.foreign_disruptions import find_disruption_notices, find_foreign_disruptions
+from zktui.maintenance.gates.autoscalers import has_autoscaler_sign
+from zktui.maintenance.gates.down_ensembles import is_crashed
+from zktui.maintenance.gates.foreign_disruptions import (
+    build_taint_reason,
+    find_disruption_notices,
+    find_foreign_disruptions,
+    find_termination_taint,
+    format_terminating_code,
+)
 from zktui.maintenance.gates.no_rollout import get_next_revision, unready_ordinals_reason
 from zktui.maintenance.gates.remediations import describe_proposed_limit, find_discard_action
 from zktui.maintenance.gates.rollout_in_progress import check_update
-from zktui.maintenance.model.options import Options, Until
+from zktui.maintenance.model.options import NO_HOLD, HoldKind, Options, Until
 from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLevel, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
@@ -32,9 +40,9 @@ _CONFIRM_REMEDY = "type the pod's name when the run asks for confirmation"
 
 
 def check_ensemble(
-    snapshot: ClusterSnapshot, ensemble: Ensemble, options: Options, *, has_moves: bool = True
+    snapshot: ClusterSnapshot, ensemble: Ensemble, options: Options, nodes: Collection[str], *, has_moves: bool
 ) -> Iterator[Finding]:
-    """Yield the blockers and warnings for this ensemble. `has_moves` is whether any of its members must be evicted."""
+    """Yield the ensemble's blockers and warnings for a run of `nodes`. `has_moves` is whether that evicts a member."""
     name = f"{ensemble.namespace}/{ensemble.name}"
     yield from _check_quorum(snapshot, ensemble, options, name)
     for group in ensemble.parts:
@@ -47,7 +55,7 @@ def check_ensemble(
     pods = snapshot.get_member_pods(ensemble)
     yield from _check_anti_affinity(pods, name)
     yield from _check_lost_volumes(snapshot, ensemble)
-    yield from _check_disruptions(snapshot, ensemble, name)
+    yield from _check_disruptions(snapshot, ensemble, name, nodes)
     yield from check_lease(snapshot, ensemble.namespace)
 
 
@@ -68,8 +76,11 @@ def _check_lost_volumes(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Iterat
             yield Finding(FindingLevel.WARN, text, action.text, code="lost-volume", action=action)
 
 
-def _check_disruptions(snapshot: ClusterSnapshot, ensemble: Ensemble, name: str) -> Iterator[Finding]:
-    for reason in find_foreign_disruptions(snapshot, ensemble, evicted=frozenset()):
+def _check_disruptions(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, name: str, nodes: Collection[str]
+) -> Iterator[Finding]:
+    """The termination taints of the run's own `nodes` are left to `check_termination`."""
+    for reason in find_foreign_disruptions(snapshot, ensemble, evicted=frozenset(), waived=nodes):
         yield Finding(
             FindingLevel.WARN, f"{name}: {reason.text}", "wait for the other disruption to end", code="stranger"
         )
@@ -78,6 +89,17 @@ def _check_disruptions(snapshot: ClusterSnapshot, ensemble: Ensemble, name: str)
     for reason in find_disruption_notices(snapshot, hosts):
         if reason.code == "kured":
             yield Finding(FindingLevel.INFO, f"{name}: {reason.text}", code=reason.code)
+
+
+def check_termination(snapshot: ClusterSnapshot, node: str, options: Options) -> Iterator[Finding]:
+    """Ask whether to drain a node that another program is removing. That program may wait for the members for ever."""
+    key = find_termination_taint(snapshot, node)
+    if key is None:
+        return
+    code = format_terminating_code(node)
+    text = f"{build_taint_reason(node, key).text}, so another program may evict its pods at the same time"
+    remedy = "" if code in options.acknowledged else f"wait for that disruption to end; or --acknowledge {code}"
+    yield Finding.to_acknowledge(FindingLevel.WARN, text, remedy, code)
 
 
 def check_lease(snapshot: ClusterSnapshot, namespace: str) -> Iterator[Finding]:
@@ -99,13 +121,24 @@ def check_autoscalers(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], 
     notes = [f"The cluster autoscaler may delete {summarize_names(candidates)}"] if candidates else []
     if options.protects_nodes and not options.keep_node:
         notes.append("Each cordoned node is protected from autoscalers until its reboot is verified")
+
+    is_exposed = not options.protects_nodes and options.until is not Until.REPLACED
+    has_hold = options.hold != NO_HOLD and options.hold.kind is not HoldKind.LEAVE
+    if not notes and is_exposed and (has_hold or options.has_work):
+        yield _warn_of_deletion(snapshot)
     if not notes:
         return
 
-    is_exposed = not options.protects_nodes and options.until is not Until.REPLACED
     remedy = "use --keep-node to protect drained nodes" if is_exposed else ""
     code = "candidate" if candidates else PROTECTION_CODE
     yield Finding(FindingLevel.INFO, ". ".join(notes), remedy, code, remedy_kind=RemedyKind.OPTION)
+
+
+def _warn_of_deletion(snapshot: ClusterSnapshot) -> Finding:
+    has_sign = any(map(has_autoscaler_sign, snapshot.nodes.value or ()))
+    subject = "An autoscaler" if has_sign else "An autoscaler, if there is one,"
+    text = f"{subject} may delete a drained node (--keep-node prevents that)"
+    return Finding(FindingLevel.INFO, text, code="autoscaler")
 
 
 def _get_evaluation_time(snapshot: ClusterSnapshot) -> float:
@@ -232,6 +265,10 @@ def check_member(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member, 
         text = f"Evicting {pod.name} causes an outage of 5s to 40s. The groups and weights allow no quorum without it"
         yield _build_outage_finding(text, options)
 
+    if is_crashed(snapshot, ensemble, member):
+        text = f"{pod.name} is already down ({pod.status}). The maintenance of its node does not wait for it"
+        yield Finding(FindingLevel.INFO, text, code="already-down")
+
     group = ensemble.get_owner_group(pod)
     owner = snapshot.get_statefulset(group).value
     if owner is not None:
@@ -247,10 +284,9 @@ def check_member(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member, 
     yield from _check_data_size(snapshot, ensemble, pod)
 
 
-def check_member_data(
-    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, options: Options, *, leaves_node: bool
-) -> Iterator[Finding]:
+def check_member_data(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, options: Options) -> Iterator[Finding]:
     """Report what the eviction does to the member's data."""
+    leaves_node = data_loss.can_leave_node(snapshot, pod)
     loses_node = options.until is Until.REPLACED
     volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
     loss = data_loss.check_data_loss(
@@ -266,8 +302,12 @@ def check_member_data(
     elif loss is not None:
         yield loss
     elif volatile:
-        occasion = f"{pod.node} is deleted" if loses_node else "it is evicted"
-        text = f"{pod.name} loses its local data when {occasion}: {data_loss.describe_dirs(volatile)}"
+        occasion = "when it is evicted"
+        if loses_node:
+            occasion = f"when {pod.node} is deleted"
+        elif data_loss.is_on_host_path(volatile):
+            occasion = "on any other node"
+        text = f"{pod.name} loses its local data {occasion}: {data_loss.describe_dirs(volatile)}"
         in_statefulset = ensemble.get_owner_group(pod).controller is None
         needs_confirmation = in_statefulset and data_loss.is_on_scratch_volume(volatile)
         remedy = _CONFIRM_REMEDY if needs_confirmation else "the run evicts it only while all other members are up"

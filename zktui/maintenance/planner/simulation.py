@@ -1,4 +1,4 @@
-"""Simulate a run: members move, nodes are uncordoned, and PDBs are used up and recover."""
+"""Simulate a run: members move, nodes are uncordoned or deleted, and PDBs are used up and recover."""
 
 from __future__ import annotations
 
@@ -10,16 +10,20 @@ from dataclasses import dataclass, field
 from msgspec import Struct
 
 from zktui.core.advice.crowding import CrowdedNode, find_crowded_nodes
-from zktui.core.kube.objects import DisruptionBudget, Pod
+from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
 from zktui.core.zookeeper.quorum import QuorumHealth, resolve_voter_view
 from zktui.core.zookeeper.quorum_verifier import compute_margin, min_quorum_size
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerMode, ServerRole, VoterView
-from zktui.maintenance.model.options import HoldKind, Options
-from zktui.maintenance.model.plan import DrainAction, Placement, PlanStep, PlanStepKind
+from zktui.maintenance.gates.capacity_check import build_replacement_node, is_replacement_awaited
+from zktui.maintenance.gates.down_ensembles import is_crashed, is_ensemble_down
+from zktui.maintenance.gates.outlook import Drain, Outlook, find_outlook
+from zktui.maintenance.model.options import HoldKind, Options, Until
+from zktui.maintenance.model.plan import DrainAction, PendingUntil, Placement, PlanStep, PlanStepKind
 from zktui.maintenance.planner.other_pods import place_other_pods
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection
+from zktui.maintenance.snapshot.node_binding import is_bound_to_node
 from zktui.maintenance.snapshot.placement import find_placement, find_unfit_nodes
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
 from zktui.util.structs import replace
@@ -48,6 +52,11 @@ class SimulatedMove(Struct, frozen=True):
     """Whether the member fits on no other node only because other evicted pods are expected to take the room."""
     is_final: bool = False
     """Whether scheduling rules keep the member off every later node, whatever room those have."""
+    outlook: Outlook | None = None
+    """What the member waits for, or None if another node can take it."""
+    fellows: tuple[str, ...] = ()
+    """The ensemble's members that leave the node after this one."""
+    has_foreign_cordon: bool = False
 
 
 class NodeVisit(Struct, frozen=True):
@@ -81,6 +90,7 @@ class Simulation:
     _current_nodes: dict[str, str] = field(default_factory=dict[str, str])
     """The node of each moved member's successor, by the original pod's UID."""
     _done_nodes: set[str] = field(default_factory=set[str])
+    _replaced_nodes: set[str] = field(default_factory=set[str])
     _disruptions_allowed: dict[str, int] = field(default_factory=dict[str, int])
     """The simulated disruptionsAllowed, by PDB UID."""
     _serving: dict[EnsembleKey, set[str]] = field(default_factory=dict[EnsembleKey, set[str]])
@@ -103,8 +113,8 @@ class Simulation:
             if len(self.evicted) >= max_evictions:
                 break
             observation = self.snapshot.target_nodes.get(name)
-            is_known = observation is not None and observation.value is not None
-            self.visits[name] = self._visit_node(name) if is_known else NodeVisit(self._scheduling)
+            node = observation.value if observation is not None else None
+            self.visits[name] = self._visit_node(node) if node is not None else NodeVisit(self._scheduling)
             self._done_nodes.add(name)
         return self
 
@@ -118,30 +128,55 @@ class Simulation:
             member for member in members if member.server is not None and member.server.role is ServerRole.PARTICIPANT
         )
 
-    def _visit_node(self, name: str) -> NodeVisit:
+    def _visit_node(self, node: Node) -> NodeVisit:
+        name = node.name
         before = self._scheduling
-        target = self.snapshot.target_nodes[name].value
-        was_cordoned = target is not None and target.unschedulable
-        if not was_cordoned:
+        is_left_cordoned = name == self.order[-1] and self.options.hold.kind is HoldKind.LEAVE
+        drain = Drain(
+            node,
+            self.options,
+            has_foreign_cordon=node.unschedulable,
+            stays_cordoned=is_left_cordoned or (name == self.order[-1] and node.unschedulable),
+        )
+        if not node.unschedulable:
             self._add_node_step(name, PlanStepKind.CORDON)
         self._scheduling = replace(before, drained_node=name)
 
         self._evict_other_pods(name)
         pending = self._move_other_pods(name)
-        moves = tuple(self._move_members(name))
-        waiting = [move for move in moves if move.placement.needs_uncordon]
-
-        stays_cordoned = name == self.order[-1] and self.options.hold.kind is HoldKind.LEAVE
+        moves = tuple(self._move_members(drain))
         self._add_node_step(name, PlanStepKind.HOLD)
-        if not stays_cordoned:
-            if not was_cordoned:
-                self._add_node_step(name, PlanStepKind.UNCORDON)
-            for move in waiting:
-                self._rejoin(move.ensemble, move.member, name)
 
-        for pod in (*pending, *(move.member.pod for move in waiting)):
-            self._scheduling = self._scheduling.move(pod, name)
+        if self.options.until is Until.REPLACED:
+            self._delete_node(node)
+        elif not node.unschedulable and not is_left_cordoned:
+            self._add_node_step(name, PlanStepKind.UNCORDON)
+        if name in self._scheduling.nodes:
+            self._return_pods(name, pending, moves)
         return NodeVisit(before, moves)
+
+    def _delete_node(self, node: Node) -> None:
+        """Drop the node, and add a like one if the run waits for that."""
+        nodes = dict(self._scheduling.nodes)
+        if is_replacement_awaited(node, self.options):
+            nodes[node.name] = build_replacement_node(node)
+            self._replaced_nodes.add(node.name)
+        else:
+            nodes.pop(node.name, None)
+            self._scheduling = self._scheduling.drain(node.name)
+        self._scheduling = replace(self._scheduling, nodes=nodes)
+
+    def _return_pods(self, name: str, others: Sequence[Pod], moves: Sequence[SimulatedMove]) -> None:
+        """Put the pods that have waited for this node, or for its replacement, on it."""
+        for pod in others:
+            self._scheduling = self._scheduling.move(pod, name)
+        for move in moves:
+            outlook = move.outlook
+            if outlook is None or outlook.obstacle is not None:
+                continue
+            if outlook.until in (PendingUntil.UNCORDON, PendingUntil.REPLACEMENT):
+                self._scheduling = self._scheduling.move(move.member.pod, name)
+                self._rejoin(move.ensemble, move.member, name)
 
     def _move_other_pods(self, name: str) -> list[Pod]:
         """Move the node's other pods, including those from earlier nodes. Return those that wait for the uncordon."""
@@ -164,13 +199,16 @@ class Simulation:
         members = self.snapshot.list_member_pods(self.ensembles)
         return any(self._current_nodes.get(pod.uid, pod.node) in upcoming for pod in members)
 
-    def _move_members(self, name: str) -> Iterator[SimulatedMove]:
+    def _move_members(self, drain: Drain) -> Iterator[SimulatedMove]:
         """Move the node's members one at a time. Each move can change where the others fit."""
-        members = self._list_members_to_evict(name)
+        members = self._list_members_to_evict(drain.node.name)
         while members:
-            members.sort(key=lambda item: self._eviction_order_key(item[1]))
+            members.sort(key=lambda item: self._eviction_order_key(item[1], drain.node))
             ensemble, member = members.pop(0)
-            yield self._move_member(name, ensemble, member)
+            fellows = tuple(other.pod.name for owner, other in members if owner.key == ensemble.key)
+            if is_ensemble_down(self.snapshot, ensemble):  # The run awaits none of its members.
+                fellows = ()
+            yield self._move_member(replace(drain, fellows=fellows), ensemble, member)
 
     def _list_members_to_evict(self, name: str) -> list[tuple[Ensemble, Member]]:
         """Return the members to evict from the node at this point of the simulation."""
@@ -185,11 +223,12 @@ class Simulation:
                     members.append((ensemble, member))
         return members
 
-    def _eviction_order_key(self, member: Member) -> tuple[bool, bool, bool, str]:
-        """Sort a node's members: schedulable ones first, the leader last, and observers before voters."""
+    def _eviction_order_key(self, member: Member, node: Node) -> tuple[bool, bool, bool, bool, str]:
+        """Sort a node's members: schedulable ones first, observers before voters, the leader and bound ones last."""
         voter = member.server is None or member.server.role is ServerRole.PARTICIPANT
         return (
             find_placement(member.pod, self._scheduling).needs_uncordon,
+            is_bound_to_node(member.pod, node, self._scheduling),
             member.role is ServerMode.LEADER,
             voter,
             member.pod.name,
@@ -198,10 +237,13 @@ class Simulation:
     def _get_later_nodes(self, name: str) -> set[str]:
         return set(self.order) - self._done_nodes - {name}
 
-    def _move_member(self, name: str, ensemble: Ensemble, member: Member) -> SimulatedMove:
+    def _move_member(self, drain: Drain, ensemble: Ensemble, member: Member) -> SimulatedMove:
+        name = drain.node.name
         pod = member.pod
         self._scheduling = self._scheduling.remove(name, (pod,))
         placement = find_placement(pod, self._scheduling)
+        placement = replace(placement, replaced=tuple(node for node in placement.nodes if node in self._replaced_nodes))
+        outlook = find_outlook(pod, self._scheduling, drain) if placement.needs_uncordon else None
         later = self._get_later_nodes(name)
         risky = tuple(node for node in placement.nodes if node in later)
         is_displaced = placement.needs_uncordon and self._fits_without_moved_pods(pod)
@@ -217,9 +259,12 @@ class Simulation:
         target = min(candidates, key=lambda node: (not self.is_preferred(pod, node), fellows[node]), default=name)
         self._current_nodes[pod.uid] = target
 
-        if not placement.needs_uncordon:
+        if outlook is None:
             self._scheduling = self._scheduling.move(pod, target)
             self._rejoin(ensemble, member, target)
+        elif outlook.until is PendingUntil.NEW_NODE:
+            self._current_nodes[pod.uid] = f"the new node of {pod.name}"
+            self._rejoin(ensemble, member, node="")
         crowded = find_crowded_nodes(members, self.snapshot.get_config(ensemble), self._current_nodes)
         return SimulatedMove(
             ensemble=ensemble,
@@ -231,6 +276,9 @@ class Simulation:
             crowded=crowded,
             is_displaced=is_displaced,
             is_final=is_final,
+            outlook=outlook,
+            fellows=drain.fellows,
+            has_foreign_cordon=drain.has_foreign_cordon,
         )
 
     def _fits_without_moved_pods(self, pod: Pod) -> bool:
@@ -271,8 +319,13 @@ class Simulation:
         return before
 
     def _rejoin(self, ensemble: Ensemble, member: Member, node: str) -> None:
-        """Record that the member is serving again and its PDB has recovered, as the "settled" gate requires."""
+        """Record that the member is serving again and its PDB has recovered, as the "settled" gate requires.
+
+        A member that was crash-looping, or could not start, is not expected to do better on its new pod.
+        """
         pod = member.pod
+        if is_crashed(self.snapshot, ensemble, member):
+            return
         budget = self._find_budget(pod)
         before = None
         after = None

@@ -11,7 +11,7 @@ from pathlib import Path
 from zktui.core.advice import command_hints
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, failure_reason
-from zktui.core.kube.objects import Lease, StatefulSet
+from zktui.core.kube.objects import Lease, Node, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.errors import (
     CommandMissingError,
@@ -37,6 +37,7 @@ from zktui.maintenance.state.exec_process import has_run_other_command
 from zktui.maintenance.state.journal import get_eviction_status, get_journal_path, list_run_journals
 from zktui.maintenance.state.lease import parse_holder, parse_operation_kind, unfinished_run_reason
 from zktui.maintenance.state.lease_record import LeaseRecord
+from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.maintenance.state.past_evictions import collect_evictions
 from zktui.maintenance.state.run_state import MachineState
 from zktui.maintenance.state.stored_ensemble import ensemble_from_json, get_statefulset_names, list_namespaces
@@ -172,6 +173,19 @@ def _describe_blocker(finding: Finding) -> str:
     return f"Cannot resume the run. {finding.text.rstrip('.')}. Nothing was changed."
 
 
+def _without_own_cordons(snapshot: ClusterSnapshot, run_id: str) -> ClusterSnapshot:
+    """Return the snapshot in which a plan sees the nodes that this run has cordoned as its own to uncordon."""
+
+    def lift(node: Node) -> Node:
+        return replace(node, unschedulable=False) if get_cordon_run_id(node) == run_id else node
+
+    targets = {
+        name: read if read.value is None else replace(read, value=lift(read.value))
+        for name, read in snapshot.target_nodes.items()
+    }
+    return replace(snapshot, target_nodes=targets)
+
+
 ReviewCheck = Callable[[ClusterSnapshot, Plan, Sequence[Ensemble]], Awaitable[Sequence[Finding]]]
 """A part of the review that is repeated before a run resumes, because no gate covers it."""
 
@@ -201,7 +215,8 @@ class RunLoader:
 
         adds_replacement = changes.until is Until.REPLACED and record.options.until is not Until.REPLACED
         stored_command = record.options.exec
-        record = replace(record, options=changes.apply(record.options))
+        options = replace(record.options, acknowledged=record.options.acknowledged - record.lapsed_codes)
+        record = replace(record, options=changes.apply(options))
         if is_command_needed(record, run.events):
             require_command(run.run_id, record.options)
 
@@ -234,7 +249,9 @@ class RunLoader:
 
         ensembles = tuple(ensemble.with_timing(snapshot.get_config(ensemble)) for ensemble in ensembles)
         existing = tuple(name for name in names if not snapshot.target_nodes[name].absent)
-        new_plan = build_plan(snapshot, existing, record.options, snapshot.timestamp, ensembles)
+        new_plan = build_plan(
+            _without_own_cordons(snapshot, record.run_id), existing, record.options, snapshot.timestamp, ensembles
+        )
         return ResumeInput(ensembles, snapshot, new_plan, holder="", now=snapshot.at)
 
     def _mark_new_command(self, record: LeaseRecord, node: NodeRun, stored: ExecCommand | None) -> NodeRun:

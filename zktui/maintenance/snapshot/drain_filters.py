@@ -18,7 +18,7 @@ from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, find_single
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.grace_period import refuse_zero_grace
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict, RemedyKind
+from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict
 from zktui.maintenance.model.single_pod_budgets import describe_remedy
 from zktui.maintenance.model.unknown_servers import find_server_evidence, format_unknown_server_code
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey, Pods
@@ -144,7 +144,7 @@ def _check_daemonset(pod: Pod, snapshot: ClusterSnapshot, options: Options) -> F
         text = f"{_format_pod(pod)} belongs to DaemonSet {name}, which no longer exists"
         if options.force:
             return Finding(FindingLevel.WARN, f"{text}. It will not be recreated (--force)", code="orphan")
-        return Finding(FindingLevel.STOP, text, "use --force", code="orphan", remedy_kind=RemedyKind.OPTION)
+        return Finding.to_allow_with("--force", text, "orphan")
 
     text = f"{_format_pod(pod)} is managed by DaemonSet {name}"
     if exists is None or exists.value is None:
@@ -152,7 +152,7 @@ def _check_daemonset(pod: Pod, snapshot: ClusterSnapshot, options: Options) -> F
         return Finding(FindingLevel.STOP, f"{text}, which may no longer exist. {reason}", code=DAEMONSET_UNKNOWN_CODE)
     if options.ignore_daemonsets:
         return Finding(FindingLevel.INFO, f"{text} and stays on the node", code="daemonset")
-    return Finding(FindingLevel.STOP, text, "use --ignore-daemonsets", code="daemonset", remedy_kind=RemedyKind.OPTION)
+    return Finding.to_allow_with("--ignore-daemonsets", text, "daemonset")
 
 
 def _check_empty_dir(pod: Pod, options: Options) -> Finding | None:
@@ -162,9 +162,7 @@ def _check_empty_dir(pod: Pod, options: Options) -> Finding | None:
     text = f"{_format_pod(pod)} loses its emptyDir data ({names}) when it is evicted"
     if options.delete_emptydir_data:
         return Finding(FindingLevel.WARN, text, code="emptydir")
-    return Finding(
-        FindingLevel.STOP, text, "use --delete-emptydir-data", code="emptydir", remedy_kind=RemedyKind.OPTION
-    )
+    return Finding.to_allow_with("--delete-emptydir-data", text, "emptydir")
 
 
 def _check_unmanaged(pod: Pod, options: Options) -> Finding | None:
@@ -173,7 +171,7 @@ def _check_unmanaged(pod: Pod, options: Options) -> Finding | None:
     text = f"{_format_pod(pod)} has no controller and will not be recreated"
     if options.force:
         return Finding(FindingLevel.WARN, f"{text} (--force)", code="unmanaged")
-    return Finding(FindingLevel.STOP, text, "use --force", code="unmanaged", remedy_kind=RemedyKind.OPTION)
+    return Finding.to_allow_with("--force", text, "unmanaged")
 
 
 def _check_multiple_budgets(pod: Pod, snapshot: ClusterSnapshot) -> Finding | None:

@@ -63,7 +63,17 @@ class StoredTracker(_Stored, rename={"workload_name": "maker", "siblings": "kin"
     responds: bool
 
 
-class StoredPod(_Stored, rename={"name": "pod", "successor_node": "on", "successor_name": "called", "tracker": "line"}):
+class StoredPod(
+    _Stored,
+    rename={
+        "name": "pod",
+        "successor_node": "on",
+        "successor_name": "called",
+        "tracker": "line",
+        "new_node": "newNode",
+        "was_down": "wasDown",
+    },
+):
     ns: str
     name: str
     uid: str
@@ -76,6 +86,8 @@ class StoredPod(_Stored, rename={"name": "pod", "successor_node": "on", "success
     tracker: StoredTracker | UnsetType = UNSET
     outage: bool = False
     late: bool = False
+    new_node: bool = False
+    was_down: bool = False
     zxid: int | UnsetType = UNSET
     znodes: int | UnsetType | None = UNSET
     """Written together with `zxid`, even if it is null."""
@@ -104,6 +116,7 @@ class StoredRun(
         "evicted": "sent",
         "intent": "doing",
         "failed_paths": "failedPaths",
+        "evicts_unbound": "evictsUnbound",
     },
 ):
     v: int
@@ -129,6 +142,8 @@ class StoredRun(
     up: tuple[tuple[str, ...], ...] = ()
     unplanned: tuple[dict[str, Any], ...] = ()
     failed_paths: tuple[tuple[PeerPath, str], ...] = ()
+    evicts_unbound: bool = False
+    """Set with the acknowledgment `two-waiting`. Without it, that code is from 0.6.0, and allows no eviction."""
 
 
 def node_info_to_json(info: NodeInfo) -> JsonValue:

@@ -21,7 +21,7 @@ from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, PoolRecord, Workload
 from zktui.maintenance.model.node_work import NodeCommandResult, NodeHealth, NodeWork
 from zktui.maintenance.model.object_names import PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION, STATE_ANNOTATION
-from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Options
+from zktui.maintenance.model.options import TWO_WAITING_CODE, ExecCommand, Hold, HoldKind, NodeCheck, Options
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
 from zktui.maintenance.model.plan import DrainAction, GateName, NodePlan, PodDrainVerdict
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, RunStatus
@@ -47,6 +47,8 @@ WORK_RECORD_VERSION = 2
 """The version of an unfinished run with --exec or --until, which zktui 0.1 must not resume without that work."""
 CHECKS_RECORD_VERSION = 3
 """The version of an unfinished run that owes a node check, which zktui 0.2 would skip if it resumed the run."""
+NEW_NODE_RECORD_VERSION = 4
+"""The version while a member waits for a new node. zktui 0.6 would start the maintenance of its old one meanwhile."""
 MAX_RECORD_BYTES = 200_000
 MAX_RECORDED_UNPLANNED = 20
 """The most unplanned events, and names in each, that a record keeps. The journal has all."""
@@ -98,6 +100,8 @@ class LeaseRecord(Struct, frozen=True, kw_only=True):
     pools: PoolRecord | None = None
     failed_paths: PathResults = {}
     """The election paths whose last test failed. Each is due to be tested again."""
+    lapsed_codes: frozenset[str] = frozenset()
+    """The acknowledgments that allowed less in the release that took them. A resume does not rely on them."""
 
     def get_step(self, node: NodeRun) -> NodeStep:
         """Return the node's step, or the step at which it was stopped."""
@@ -129,6 +133,7 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
         part=state.start.part,
         message="" if comparable else run.message,
         discarded=state.start.abandoning,
+        evicts_unbound=TWO_WAITING_CODE in options.acknowledged,
         up=_encode_up_at_start(state),
         unplanned=tuple(_encode_unplanned(e, comparable=comparable) for e in run.unplanned[:MAX_RECORDED_UNPLANNED]),
     )
@@ -169,6 +174,8 @@ def _choose_version(state: MachineState) -> int:
     options = state.run.plan.options
     if (state.closing or state.run.status) is RunStatus.DONE or not _is_unfinished(state):
         return RECORD_VERSION
+    if any(pod.awaits_new_node and pod.step is not PodStep.REJOINED for pod in state.iter_pods()):
+        return NEW_NODE_RECORD_VERSION
 
     owes_node_check = any(_owes_check(node, has_work=options.has_work) for node in state.run.nodes)
     owes_capacity_check = state.observed.pools is not None and not state.run.is_on_last_node
@@ -254,7 +261,14 @@ def _encode_pod(state: MachineState, pod: PodRun, *, comparable: bool) -> Stored
     step = PodStep.PENDING if pod.step is PodStep.GATE else pod.step  # gates are always evaluated again
     if _is_announced(state, pod, comparable=comparable):
         step = PodStep.EVICT
-    stored = StoredPod(*pod.key, step, outage=pod.outage_accepted, late=pod.is_late)
+    stored = StoredPod(
+        *pod.key,
+        step,
+        outage=pod.outage_accepted,
+        late=pod.is_late,
+        new_node=pod.awaits_new_node,
+        was_down=pod.was_down,
+    )
 
     if pod.unknown_server is not None:
         stored.server = _encode_tracker(pod.unknown_server)
@@ -383,12 +397,12 @@ def decode_record(text: str) -> LeaseRecord:
 
 def _require_supported_version(document: Any) -> None:
     version = document["v"]
-    if isinstance(version, int) and version > CHECKS_RECORD_VERSION:
+    if isinstance(version, int) and version > NEW_NODE_RECORD_VERSION:
         raise NewerRecordError(
-            f"it was written by a newer zktui (state version {version}; supported up to {CHECKS_RECORD_VERSION})"
+            f"it was written by a newer zktui (state version {version}; supported up to {NEW_NODE_RECORD_VERSION})"
         )
     is_work_record = version == WORK_RECORD_VERSION and "work" in document
-    if version not in (RECORD_VERSION, CHECKS_RECORD_VERSION) and not is_work_record:
+    if version not in (RECORD_VERSION, CHECKS_RECORD_VERSION, NEW_NODE_RECORD_VERSION) and not is_work_record:
         raise LeaseRecordError(f"unsupported version {version!r}")
 
 
@@ -396,12 +410,13 @@ def _decode_run(stored: StoredRun) -> LeaseRecord:
     if not 0 <= stored.current <= len(stored.nodes):
         raise LeaseRecordError(f"node index {stored.current} is out of range ({len(stored.nodes)} nodes)")
     checks = convert(stored.checks, StoredChecks)
+    options = _decode_options(stored, checks)
     return LeaseRecord(
         run_id=stored.run,
         holder=stored.who,
         started=stored.started,
         status=stored.status,
-        options=_decode_options(stored, checks),
+        options=options,
         ensembles=stored.ensembles,
         failed_paths={path: PathResult(PathStatus.FAILED, reason, -math.inf) for path, reason in stored.failed_paths},
         nodes=tuple(_decode_node(node, stored.ensembles) for node in stored.nodes),
@@ -420,6 +435,7 @@ def _decode_run(stored: StoredRun) -> LeaseRecord:
         # A later release may add kinds.
         unplanned=tuple(convert(e, UnplannedEvent) for e in stored.unplanned if e["kind"] in tuple(UnplannedKind)),
         pools=checks.pools,
+        lapsed_codes=frozenset() if stored.evicts_unbound else options.acknowledged & {TWO_WAITING_CODE},
     )
 
 
@@ -488,6 +504,8 @@ def _decode_pod(stored: StoredPod, ensembles: Sequence[EnsembleKey]) -> PodRun:
         watermark=Watermark(stored.zxid, znodes) if stored.zxid is not UNSET else None,
         outage_accepted=stored.outage,
         is_late=stored.late,
+        awaits_new_node=stored.new_node,
+        was_down=stored.was_down,
     )
 
 

@@ -23,6 +23,9 @@ def list_next_steps(run_id: str, outcome: RunOutcome, flags: ConnectionFlags, *,
         steps.append(
             Hint("continue the run", command=flags.format_zktui("resume", run_id, namespace=outcome.namespace))
         )
+    if outcome.is_resumable and outcome.resume_flags:
+        command = flags.format_zktui("resume", run_id, *outcome.resume_flags, namespace=outcome.namespace)
+        steps.append(Hint("accept the risk and stop waiting for that", command=command))
     if outcome.is_degraded:
         steps.append(Hint("see what is wrong", command=flags.format_zktui("status", namespace=outcome.namespace)))
     if commands := format_uncordon_commands(outcome.cordoned, flags, keep_node=keep_node):

@@ -117,7 +117,7 @@ def test_blocked_member_does_not_delay_member_of_other_ensemble() -> None:
 
 
 @pytest.mark.parametrize("keep_node", [False, True])
-def test_hold_message_describes_autoscaler_risk(keep_node: bool) -> None:
+def test_hold_message_mentions_autoscalers_only_for_a_protected_node(keep_node: bool) -> None:
     messages: list[str] = []
 
     def hook(s: Scenario) -> None:
@@ -126,7 +126,7 @@ def test_hold_message_describes_autoscaler_risk(keep_node: bool) -> None:
 
     options = replace(FAST_OPTIONS, keep_node=keep_node, hold=Hold(HoldKind.SECONDS, 3.0))
     make_scenario(("node-4",), hook, options).run()
-    assert "autoscaler" in messages[-1] and ("--keep-node" in messages[-1]) is not keep_node
+    assert ("autoscaler" in messages[-1]) is keep_node
 
 
 def test_lost_eviction_is_not_retried_after_node_is_skipped() -> None:

@@ -1,6 +1,7 @@
 """Tests that discarding the only copy of the data needs its own acknowledgment, and that a loss is reported."""
 
 import random
+import re
 
 import pytest
 from msgspec.structs import replace
@@ -77,15 +78,26 @@ def test_replacing_the_node_of_a_pinned_single_server_loses_its_data(storage, un
 
     plan = make_plan_with_storage(world, spec, ALL_ON_VOLUME, replace(OUTAGE_OPTIONS, until=until), bind_volume)
     is_lost = until is Until.REPLACED and storage != "zone"
-    assert [stop.code for stop in plan.stops] == [DATA_LOSS_CODE] * is_lost
+    assert (DATA_LOSS_CODE in [stop.code for stop in plan.stops]) == is_lost
+    assert plan.can_start != is_lost
     assert get_schedulable_gate(plan).is_open != is_lost
 
 
 def test_data_that_follows_pod_does_not_block_plan():
     assert make_plan_with_storage(make_world(replicas=1), PVC_SPEC, ALL_ON_VOLUME).can_start
-    assert make_plan_with_storage(make_world(replicas=1, spare_nodes=0), HOST_PATH_SPEC, ALL_ON_VOLUME).can_start, (
-        "without a spare node, the pod returns to its hostPath"
-    )
+
+
+@pytest.mark.parametrize("options", [OUTAGE_OPTIONS, ACKNOWLEDGED_OPTIONS])
+def test_no_advice_adds_a_node_for_the_only_copy_on_a_host_path(options):
+    plan = make_plan_with_storage(make_world(replicas=1, spare_nodes=0), HOST_PATH_SPEC, ALL_ON_VOLUME, options)
+    assert {DATA_LOSS_CODE, "no-landing"} <= {finding.code for finding in plan.list_findings()}
+    assert not [finding for finding in plan.list_findings() if re.search("add|uncordon|free", finding.remedy)]
+
+
+def test_finding_says_how_to_bind_the_only_copy_on_a_host_path():
+    plan = make_plan_with_storage(make_world(replicas=1, spare_nodes=0), HOST_PATH_SPEC, ALL_ON_VOLUME)
+    (stop,) = plan.stops
+    assert "nodeSelector kubernetes.io/hostname: node-1" in stop.remedy
 
 
 def test_unknown_data_dirs_of_only_voter_warn():

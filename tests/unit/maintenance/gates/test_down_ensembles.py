@@ -1,8 +1,7 @@
 """When a run may pass an ensemble that is already down, and what that waives."""
 
 from tests.tables import for_each
-from tests.unit.maintenance.cases import ONE, THREE, TIMESTAMP, after, summarize, with_data_on
-from zktui.core.kube.objects import ContainerExit
+from tests.unit.maintenance.cases import ONE, THREE, TIMESTAMP, after, crash, summarize, with_data_on
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import node_steps
 from zktui.maintenance.engine.observe import observe
@@ -12,12 +11,6 @@ from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.planner.build_plan import build_plan
 
 CODE = "ensemble-down:default/zk"
-
-
-def crash(case, name="zk-0", container="zookeeper", running_for=None):
-    exits = (ContainerExit(container, 1, TIMESTAMP - 905, TIMESTAMP - 900),)
-    starts = () if running_for is None else (("zookeeper", TIMESTAMP - running_for),)
-    return case.down(name).pod(name, reason="CrashLoopBackOff", restarts=5, exits=exits, start_times=starts)
 
 
 def acknowledge(case, code=CODE):

@@ -368,7 +368,7 @@ def test_update_in_progress_is_not_paused():
             loses_node=True,
             says="when node-1 is deleted",
         ),
-        "hostPath is left behind on a node that stays": row(HOST_PATH, says="would lose its data: "),
+        "hostPath is left behind on a node that stays": row(HOST_PATH, says="would lose its data on any other node: "),
         "peer's unknown state leaves the loss certain": row(
             on_empty_dir(TWO).report("zk-1", ServerMode.UNKNOWN), says="would lose"
         ),

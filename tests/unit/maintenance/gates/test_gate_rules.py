@@ -39,6 +39,7 @@ from zktui.core.zookeeper.types import MemberDetail, ServerMode, VoterView
 from zktui.maintenance.gates.evaluate import MovedMember, evaluate_gates, evaluate_shared_gates
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.maintenance.gates.quorum_rule import is_unavoidable_outage
+from zktui.maintenance.gates.schedulable import LandingInput
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus, RemedyKind
 from zktui.maintenance.model.run import PodStep
@@ -406,7 +407,18 @@ def until_replaced(case):
             under_controller(ONLY_HOST_PATH).given(delete_emptydir_data=True),
             "blocked final",
         ),
-        "only copy on a hostPath to which the pod returns": (ONLY_HOST_PATH.remove("node-2").planned_for(), "ok"),
+        "only copy on a hostPath while no other node has room": (
+            ONLY_HOST_PATH.remove("node-2").planned_for(),
+            "blocked final",
+        ),
+        "only copy on a hostPath to which the pod is bound": (
+            with_data_on(ONE, host_paths=("data",), node_affinity=bind_to("node-1")).planned_for(),
+            "ok",
+        ),
+        "emptyDir that may be deleted, of a member without room": (
+            under_controller(EMPTY_DIR).given(delete_emptydir_data=True).remove("node-4"),
+            "blocked override zk-0",
+        ),
         "only copy on a hostPath of a node to replace": (
             until_replaced(ONLY_HOST_PATH.remove("node-2")),
             "blocked final",
@@ -440,7 +452,8 @@ def until_replaced(case):
     stays_cordoned=False,
 )
 def test_schedulable_gate(case, pod, left_cordoned, stays_cordoned, expected):
-    gate = evaluate(GateName.SCHEDULABLE, case, pod=pod, left_cordoned=left_cordoned, stays_cordoned=stays_cordoned)
+    landing = LandingInput(left_cordoned=left_cordoned, stays_cordoned=stays_cordoned)
+    gate = evaluate(GateName.SCHEDULABLE, case, pod=pod, landing=landing)
     assert summarize(gate) == expected
 
 
@@ -461,7 +474,8 @@ def test_schedulable_gate(case, pod, left_cordoned, stays_cordoned, expected):
     }
 )
 def test_node_is_not_replaced_if_the_only_copy_is_on_its_local_volume(case, expected):
-    assert summarize(evaluate(GateName.SCHEDULABLE, until_replaced(with_claim(ONE, node_affinity=case)))) == expected
+    cluster = with_claim(ONE, node_affinity=case or None).node(labels={"zone": "a", "csi/node": "node-1"})
+    assert summarize(evaluate(GateName.SCHEDULABLE, until_replaced(cluster))) == expected
 
 
 def evaluate_settled(case, stable_for, moved=()):

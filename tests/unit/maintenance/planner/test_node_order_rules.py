@@ -8,7 +8,7 @@ from zktui.core.zookeeper.types import ServerMode, VoterView
 from zktui.maintenance.planner import node_order
 from zktui.maintenance.planner.node_order import OrderRule, count_elections, order_nodes
 
-EMPTY_FIRST, DOWN_FIRST, UNKNOWN_FIRST, BLOCKING_LEADER_FIRST, LEADERS_LAST = OrderRule
+_, EMPTY_FIRST, DOWN_FIRST, UNKNOWN_FIRST, BLOCKING_LEADER_FIRST, LEADERS_LAST = OrderRule
 
 
 def with_blocking_leader(case):

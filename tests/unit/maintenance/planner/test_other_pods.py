@@ -3,12 +3,19 @@
 from msgspec.structs import replace
 
 from tests.tables import for_each
-from tests.unit.maintenance.cases import FIVE, MEMBER_SPEC, THREE, TIMESTAMP, UNREAD, make_other_pod, summarize
+from tests.unit.maintenance.cases import (
+    FIVE,
+    MEMBER_SPEC,
+    THREE,
+    UNREAD,
+    make_other_pod,
+    plan_drain,
+    summarize,
+)
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, PodSpec, SpreadConstraint
 from zktui.maintenance.engine import node_steps
 from zktui.maintenance.model.run import NodeStep
-from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.node_selection import explain_added_nodes
 
 TIGHT = THREE.members(spec=replace(MEMBER_SPEC, cpu=400)).change(
@@ -22,12 +29,6 @@ TWO_ON_A_NODE = FIVE.members(spec=PodSpec(spread=(SPREAD,))).pod("zk-4", node="n
 
 def with_neighbor(cpu, kind="ReplicaSet", **spec):
     return TIGHT.add(make_other_pod("web-1", kind, spec=PodSpec(cpu=cpu, **spec)))
-
-
-def plan_drain(case, *nodes):
-    for node in nodes:
-        case = case.at(name=node)
-    return build_plan(case.snapshot, nodes, case.options, TIMESTAMP, (case.ensemble,))
 
 
 @for_each(
@@ -61,12 +62,6 @@ def test_member_that_is_still_on_the_node_counts_for_the_spread():
 
     draining = TWO_ON_A_NODE.own_cordon(NodeStep.DRAIN).track("zk-0").track("zk-4")
     assert summarize(draining.apply(node_steps.advance_node, has_leases=True)) == "evict zk-0"
-
-
-def test_refusal_of_two_waiting_members_can_be_acknowledged():
-    case = TWO_ON_A_NODE.members(spec=MEMBER_SPEC)
-    assert [stop.code for stop in plan_drain(case, "node-1").stops] == ["two-waiting"]
-    assert plan_drain(case.given(acknowledged=frozenset({"two-waiting"})), "node-1").can_start
 
 
 def test_only_an_added_node_without_a_member_is_explained():

@@ -154,7 +154,7 @@ async def test_review_lists_the_checks_that_apply(tmp_path, options, checks):
     harness = make_work_harness(tmp_path)
     plan = await harness.run_until_complete(harness.service.review(("node-2", "node-4"), options))
     assert plan_to_json(plan)["nodeChecks"] == checks
-    assert ("--no-wait-for capacity" in format_plan(plan, explain=False)) == ("capacity" in checks)
+    assert ("add --no-wait-for capacity" in format_plan(plan, explain=False)) == ("capacity" in checks)
 
 
 @pytest.mark.parametrize("options", [REBOOT, EXEC])

@@ -326,6 +326,10 @@ class SimWorld(SimControllers):
             self.nodes[name] = SimNode(name, f"{old.uid}-again", version=99)
             self.add_agent(name)
 
+    def join_node(self, name: str) -> None:
+        """Add an empty node, as an autoscaler does."""
+        self.nodes[name] = SimNode(name, self.new_uid("node"))
+
     def add_agent(self, node: str, daemonset: str = "", **fields) -> SimPod:
         """Start a DaemonSet's pod. By default, each node has a DaemonSet of its own, which selects only that node."""
         uid = self.new_uid("pod")

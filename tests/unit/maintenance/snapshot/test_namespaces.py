@@ -98,5 +98,5 @@ def test_leader_in_unread_namespace_is_unknown_rather_than_lost() -> None:
         configs={key: Observation(NOW, part.config, "")},
         reports=make_reports(part, leader="two-0"),
     )
-    finding = next(check_ensemble(snapshot, part.ensemble, Options()))
+    finding = next(check_ensemble(snapshot, part.ensemble, Options(), nodes=(), has_moves=True))
     assert finding.code == "quorum-unknown" and "--all-namespaces" in finding.text

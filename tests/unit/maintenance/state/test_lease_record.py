@@ -62,7 +62,7 @@ def test_every_option_round_trips() -> None:
 def test_record_of_newer_version_is_rejected() -> None:
     document = json.loads(encode_record(make_state()))
     with pytest.raises(NewerRecordError):
-        decode_record(json.dumps({**document, "v": 4, "nodes": "another shape"}))
+        decode_record(json.dumps({**document, "v": 5, "nodes": "another shape"}))
 
 
 @pytest.mark.parametrize(

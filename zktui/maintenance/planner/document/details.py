@@ -107,7 +107,7 @@ def _build_step_row(number: int, group: Sequence[PlanStep], plan: Plan) -> tuple
         Styled(str(number), TextStyle.MUTED),
         Styled(label, style),
         Styled(pod, style),
-        step.node,
+        step.node or "a new node",
         _format_step_budget(step, plan),
         Styled(step.quorum_summary, _choose_spare_style(step.spare)),
     )
@@ -136,7 +136,7 @@ def _describe_member(node: NodePlan, member: PlannedMember) -> Iterator[Block]:
         ("Role", member.mode.label if member.voter else f"{member.mode.label}, not a voter"),
         ("Clients", _describe_clients(member)),
         ("From", node.name),
-        ("Fits on", summarize_names(placement.nodes) if placement.nodes else fallback),
+        ("Fits on", summarize_names(placement.destinations) if placement.nodes else fallback),
     ]
     for index, text in enumerate(_describe_rejections(node, member)):
         label = "Not on" if index == 0 else ""

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.plan import DrainAction, FindingLevel, NodePlan, Plan, PlannedMember
+from zktui.maintenance.model.plan import DrainAction, FindingLevel, NodePlan, PendingUntil, Plan, PlannedMember
 from zktui.maintenance.planner.document.details import UNKNOWN_CELL, format_missing_budget
 from zktui.util.document import Styled, Table, TableColumn, Text, TextStyle, to_raw_text
 
@@ -79,7 +79,9 @@ def _format_role(member: PlannedMember) -> Text:
 
 
 def _format_destination(member: PlannedMember) -> Text:
-    nodes = member.placement.nodes
+    nodes = member.placement.destinations
+    if member.pending_until is PendingUntil.NEW_NODE:
+        return Styled("a new node", TextStyle.WARNING)
     if not nodes:
         return Styled("stays Pending", TextStyle.WARNING) if member.placement.is_known else UNKNOWN_CELL
     return nodes[0] if len(nodes) == 1 else f"one of {len(nodes)} nodes"

@@ -8,7 +8,7 @@ from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, NodeCheck, 
 from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.planner.document.work import build_work_blocks
 from zktui.util.document import Block, Paragraph, Section, Styled, TextStyle, build_section
-from zktui.util.text import format_duration, join_names
+from zktui.util.text import format_duration, join_names, summarize_names
 
 MAX_COMMANDS = 4
 _AWAITED = {
@@ -32,7 +32,7 @@ def describe_procedure(plan: Plan, *, explain: bool) -> Iterator[Block]:
     names = [node.name for node in plan.nodes]
     yield from build_work_blocks(options, names, limit=None if explain else MAX_COMMANDS)
 
-    ending = _describe_hold(options, node_count=len(names))
+    ending = _describe_hold(plan)
     if plan.node_checks:
         ending += f" It also waits for {join_names(_AWAITED[check] for check in plan.node_checks)}."
     yield Paragraph(ending)
@@ -47,7 +47,7 @@ def build_brief_procedure(plan: Plan) -> Section:
         title += " (the command runs on this machine)"
 
     work = build_work_blocks(options, [node.name for node in plan.nodes], limit=MAX_COMMANDS)
-    hold = Paragraph(_describe_hold(options, node_count=len(plan.nodes))) if options.hold != NO_HOLD else None
+    hold = Paragraph(_describe_hold(plan)) if options.hold != NO_HOLD else None
     checks = Paragraph(f"It also waits for {join_names(plan.node_checks)}.") if plan.node_checks else None
     return build_section(title, work, hold, checks, _advise_on_node_checks(plan))
 
@@ -60,7 +60,9 @@ def format_hold(hold: Hold) -> str:
 
 
 def _describe_drain(plan: Plan) -> str:
-    if len(plan.nodes) == 1:
+    if all(node.was_cordoned for node in plan.nodes):
+        drain = "zktui evicts the node's pods." if len(plan.nodes) == 1 else "zktui drains one node at a time."
+    elif len(plan.nodes) == 1:
         drain = "zktui cordons the node and evicts its pods."
     else:
         drain = "zktui cordons one node at a time and evicts its pods."
@@ -72,7 +74,23 @@ def _describe_drain(plan: Plan) -> str:
     return f"{drain} It evicts a member only while the others keep quorum, and otherwise waits."
 
 
-def _describe_hold(options: Options, *, node_count: int) -> str:
+def _describe_hold(plan: Plan) -> str:
+    cordoned = [node.name for node in plan.nodes if node.was_cordoned]
+    if not cordoned or plan.options.until is Until.REPLACED or plan.options.hold.kind is HoldKind.LEAVE:
+        return _describe_own_hold(plan.options, node_count=len(plan.nodes))
+    if len(cordoned) < len(plan.nodes):
+        own = _describe_own_hold(plan.options, node_count=len(plan.nodes))
+        return f"{own} It does not uncordon {summarize_names(cordoned)}."
+
+    hold = plan.options.hold
+    flag = f"--hold={format_hold(hold)}"
+    if hold == NO_HOLD:
+        return f"It then goes on without asking ({flag}), and leaves the node cordoned."
+    awaited = "you" if hold.kind is HoldKind.ASK else "a fixed time"
+    return f"It then waits for {awaited} ({flag}), and leaves the node cordoned."
+
+
+def _describe_own_hold(options: Options, *, node_count: int) -> str:
     hold = options.hold
     flag = f"--hold={format_hold(hold)}"
     if hold == NO_HOLD and options.until is Until.REPLACED:
@@ -91,5 +109,5 @@ def _describe_hold(options: Options, *, node_count: int) -> str:
 def _advise_on_node_checks(plan: Plan) -> Iterator[Paragraph]:
     if off := [check for check in NodeCheck if check in plan.options.no_wait_for]:
         yield Paragraph(Styled(f"It does not wait for {join_names(off, conjunction='or')}.", TextStyle.WARNING))
-    if NodeCheck.CAPACITY in plan.node_checks and len(plan.nodes) > 1:
+    if any(node.needs_replacement for node in plan.nodes[:-1]):
         yield Paragraph("Each deleted node needs a new one. To move to an existing pool, add --no-wait-for capacity.")

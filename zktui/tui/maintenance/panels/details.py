@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from textual.content import Content
 
+from zktui.maintenance.engine.hold import AUTOSCALER_WARNING
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep, RunStatus
 from zktui.tui.maintenance.panels import gates, node_health, summary, work
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
@@ -84,9 +85,9 @@ def _iter_current_rows(view: RunView, state: NodeState, *, compact: bool) -> Ite
         yield from _iter_other_pod_rows(node)
 
     is_deleted = node.health is not None and node.health.gone
-    if node.is_held and not run.plan.options.keep_node and not is_deleted:
-        text = "The cluster autoscaler may delete this node (--keep-node prevents that)."
-        yield build_row(" ", [Span(text, Tone.DIM)])
+    is_exposed = run.plan.has_autoscaler and not run.plan.options.keep_node
+    if node.is_held and is_exposed and not is_deleted:
+        yield build_row(" ", [Span(f"{AUTOSCALER_WARNING}.", Tone.DIM)])
     if _is_message_useful(view, state):
         yield build_row(" ", [Span(run.message, Tone.DIM)], shorten=True)
 
@@ -139,13 +140,16 @@ def _iter_hold_rows(view: RunView, node: NodeRun) -> Iterator[PageRow]:
     run = view.run
     hold = view.run.plan.options.hold
     if not view.headline.offers_uncordon and not run.aborting:
-        yield gates.build_key_row("space, then u" if run.status is RunStatus.PAUSED else "u", f"Uncordon {node.name}")
+        action = "End the hold" if run.keeps_foreign_cordon else f"Uncordon {node.name}"
+        yield gates.build_key_row("space, then u" if run.status is RunStatus.PAUSED else "u", action)
 
     if hold.seconds and node.since is not None and run.status is RunStatus.RUNNING:
         elapsed = view.now - node.since
         bar = Span(format_progress_bar(elapsed, hold.seconds, 16), Tone.WAITING)
         time_left = format_elapsed(max(0.0, hold.seconds - elapsed))
-        yield node_health.build_field("Uncordon", bar, Span(f" in {time_left}"))
+        yield node_health.build_field(
+            "Hold ends" if run.keeps_foreign_cordon else "Uncordon", bar, Span(f" in {time_left}")
+        )
     yield from node_health.build_rows(node, view.now)
 
 
@@ -159,7 +163,8 @@ def _iter_move_rows(move: Move, node: NodeRun, headline: Headline, now: float) -
     ago = f" {format_elapsed(now - pod.evicted_at)} ago" if pod.evicted_at is not None else ""
     is_unschedulable = pod.step is PodStep.UNSCHEDULABLE and move.is_missing and not move.destination
     if is_unschedulable and node.cordoned_by_us:
-        text = f"{move.label} was evicted{ago} and stays Pending until this node is uncordoned."
+        end = "a new node joins" if pod.awaits_new_node else "this node is uncordoned"
+        text = f"{move.label} was evicted{ago} and stays Pending until {end}."
         yield build_row(WAIT_HEAD, text, shorten=True)
         return
 

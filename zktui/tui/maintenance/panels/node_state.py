@@ -10,7 +10,7 @@ from msgspec import Struct
 from zktui.maintenance.model.node_checks import CheckStatus, CheckWait
 from zktui.maintenance.model.node_work import WaitKind, WorkOutcome
 from zktui.maintenance.model.options import CheckPhase, HoldKind, NodeCheck, Options, Until
-from zktui.maintenance.model.plan import DrainAction, NodePlan
+from zktui.maintenance.model.plan import DrainAction, NodePlan, PendingUntil
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep, Run, RunStatus
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
 from zktui.tui.maintenance.panels.safety import is_unverified
@@ -376,10 +376,11 @@ class _StepBuilder(Struct, frozen=True):
         return self._build_step(StepKind.DRAIN, "Drain", NodeStep.DRAIN, is_skipped=is_skipped)
 
     def _is_sync_after_uncordon(self) -> bool:
-        if any(move.pod.step is PodStep.UNSCHEDULABLE for move in self.moves):
+        if any(move.pod.step is PodStep.UNSCHEDULABLE and not move.pod.awaits_new_node for move in self.moves):
             return True
         if STEP_ORDER.index(self._position) <= STEP_ORDER.index(NodeStep.DRAINED):
-            return not self.moves and any(member.placement.needs_uncordon for member in self.plan.members)
+            waiting = (member for member in self.plan.members if member.placement.needs_uncordon)
+            return not self.moves and any(member.pending_until is not PendingUntil.NEW_NODE for member in waiting)
 
         is_waiting = any(move.status is not MoveStatus.REJOINED for move in self.moves)
         return is_waiting or any(step is NodeStep.REJOIN and seconds > 0 for step, seconds in self.node.durations)

@@ -144,6 +144,8 @@ def _build_final_headline(run: Run, facts: ClusterFacts) -> Headline:
         return Headline(Severity.WAITING, "!", "DONE", f"{counts}.{problems}{cordoned}")
     if cordoned:
         return Headline(Severity.SAFE, "✔", "DONE", f"{counts}.{cordoned}")
+    if kept := [node.name for node in run.plan.nodes if node.was_cordoned]:
+        return Headline(Severity.SAFE, "✔", "DONE", f"{counts}. Cordoned before the run: {summarize_names(kept, 2)}.")
     return Headline(Severity.SAFE, "✔", "DONE", f"{counts}, all uncordoned.")
 
 
@@ -257,6 +259,8 @@ def _build_hold_headline(run: Run, node: NodeRun) -> Headline:
         message = f"{node.name} was deleted. Press u to continue."
         return Headline(Severity.WAITING, "!", "DRAINED", message, offers_uncordon=True)
     action = "It can be uncordoned in a few seconds." if run.release_locked else "Press u to uncordon."
+    if run.keeps_foreign_cordon:
+        action = "It stays cordoned." if run.release_locked else "It stays cordoned. Press u to continue."
     message = f"{node.name} is ready for maintenance. {action}"
     return Headline(Severity.SAFE, "●", "DRAINED", message, offers_uncordon=True)
 

@@ -1,0 +1,100 @@
+"""What a member waits for if no other node can take it. The review and the Schedulable gate both ask here."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from zktui.core.kube.objects import Node, Pod, PodKey
+from zktui.maintenance.gates.autoscalers import is_karpenter_node
+from zktui.maintenance.gates.capacity_check import build_replacement_node, is_replacement_awaited
+from zktui.maintenance.model.options import NEW_NODE_CODE, NO_RETURN_CODE, TWO_WAITING_CODE, Options, Until
+from zktui.maintenance.model.plan import PendingUntil
+from zktui.maintenance.snapshot.node_binding import find_return_obstacle, is_bound_to_node, list_local_claims
+from zktui.maintenance.snapshot.scheduling_state import SchedulingState
+
+
+class Drain(Struct, frozen=True):
+    """The drain of one node, at the moment when a member leaves it."""
+
+    node: Node
+    options: Options
+    has_foreign_cordon: bool = False
+    """Whether the cordon is someone else's, so that the run cannot lift it."""
+    stays_cordoned: bool = False
+    """Whether the run is meant to end with this node cordoned."""
+    fellows: tuple[str, ...] = ()
+    """The ensemble's other members that have yet to leave the node. They cannot while this one is Pending."""
+
+
+class Outlook(Struct, frozen=True):
+    """How the wait of a Pending member ends."""
+
+    until: PendingUntil
+    is_bound: bool
+    """Whether it can never run on another node."""
+    obstacle: str | None = None
+    """A clause on why it could not return to its own node, or go to that node's replacement."""
+    code: str | None = None
+    """The acknowledgment that a wait for a new node needs, unless an autoscaler is known to add one."""
+
+    @property
+    def can_move_on(self) -> bool:
+        """Whether a new node could take the member, and its own would if none comes."""
+        return not self.is_bound and self.obstacle is None
+
+
+def format_no_return_code(pod: Pod | PodKey) -> str:
+    return f"{NO_RETURN_CODE}:{pod.namespace}/{pod.name}"
+
+
+def find_outlook(pod: Pod, state: SchedulingState, drain: Drain) -> Outlook:
+    """Return the outlook of a member that fits on no other node of `state`."""
+    node = drain.node
+    is_deleted = drain.options.until is Until.REPLACED
+    is_bound = is_bound_to_node(pod, node, state)
+
+    if drain.fellows:
+        obstacle = _find_give_back_obstacle(pod, state, drain)
+        code = None if is_deleted and _is_new_node_expected(drain) else TWO_WAITING_CODE
+        until = PendingUntil.UNCORDON if is_bound else PendingUntil.NEW_NODE
+        return Outlook(until, is_bound, obstacle, code)
+    if is_deleted:
+        return _find_outlook_after_deletion(pod, state, drain, is_bound=is_bound)
+    if drain.stays_cordoned:
+        return Outlook(PendingUntil.USER_UNCORDON, is_bound, _find_scheduler_obstacle(pod, node, state))
+
+    until = PendingUntil.USER_UNCORDON if drain.has_foreign_cordon else PendingUntil.UNCORDON
+    return Outlook(until, is_bound, _find_give_back_obstacle(pod, state, drain))
+
+
+def _find_outlook_after_deletion(pod: Pod, state: SchedulingState, drain: Drain, *, is_bound: bool) -> Outlook:
+    """With --until replaced, the member goes to the node's replacement, or to a node that is added for it."""
+    node = drain.node
+    if is_bound:
+        # The loss of a local volume has its own acknowledgment, and its own repair.
+        has_local_volume = bool(list_local_claims(pod, node, state))
+        obstacle = None if has_local_volume else f"its template names {node.name}, which the run deletes"
+        return Outlook(PendingUntil.REPLACEMENT, is_bound, obstacle)
+
+    prefers_new_node = _is_new_node_expected(drain) and not drain.has_foreign_cordon
+    if is_replacement_awaited(node, drain.options) and not prefers_new_node:
+        obstacle = _find_scheduler_obstacle(pod, build_replacement_node(node), state)
+        return Outlook(PendingUntil.REPLACEMENT, is_bound, obstacle)
+
+    code = None if is_karpenter_node(node) else NEW_NODE_CODE
+    return Outlook(PendingUntil.NEW_NODE, is_bound, _find_give_back_obstacle(pod, state, drain), code)
+
+
+def _is_new_node_expected(drain: Drain) -> bool:
+    return is_karpenter_node(drain.node) or NEW_NODE_CODE in drain.options.acknowledged
+
+
+def _find_give_back_obstacle(pod: Pod, state: SchedulingState, drain: Drain) -> str | None:
+    if drain.has_foreign_cordon:
+        return f"{drain.node.name} was cordoned before the run, so zktui does not uncordon it"
+    return _find_scheduler_obstacle(pod, drain.node, state)
+
+
+def _find_scheduler_obstacle(pod: Pod, node: Node, state: SchedulingState) -> str | None:
+    reason = find_return_obstacle(pod, node, state)
+    return f"{node.name} would not take it back ({reason})" if reason is not None else None
