@@ -156,6 +156,7 @@ GROUPS: dict[str, dict[str, str]] = {
         "maintenance/snapshot/dependencies.py": WHOLE_MODULE,
         "maintenance/snapshot/paths.py": WHOLE_MODULE,
         "maintenance/snapshot/placement.py": WHOLE_MODULE,
+        "maintenance/snapshot/successor.py": WHOLE_MODULE,
         "maintenance/snapshot/restart_facts.py": WHOLE_MODULE,
         "maintenance/snapshot/liveness.py": WHOLE_MODULE,
         "maintenance/snapshot/server_files.py": WHOLE_MODULE,

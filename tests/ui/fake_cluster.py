@@ -18,6 +18,7 @@ from zktui.core.kube.objects import (
     Pod,
     PodKey,
     PodSpec,
+    PodTemplate,
     ReplicaCounts,
     StatefulSet,
     Taint,
@@ -125,6 +126,9 @@ class FakeCluster:
 
     async def get_daemonset_template(self, namespace: str, name: str) -> Reply[PodSpec]:
         return self._succeed(PodSpec())
+
+    async def get_revision_template(self, namespace: str, name: str) -> Reply[PodTemplate]:
+        return self._succeed_or_404(None, name)
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
         return self._succeed(tuple(self._world.store.get_view().claims.values()))

@@ -6,20 +6,23 @@ is immutable and identified by its UID, so a pod that is recreated under the sam
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from msgspec import Struct
 
 from zktui.core.kube.labels import NO_LABELS, Labels, Requirement, Selector
 from zktui.core.kube.overrides import NO_OVERRIDE, Override
+from zktui.core.kube.requests import PodRequests
 from zktui.core.kube.required_objects import RequiredObject
+from zktui.util.structs import replace
 
 FIELD_MANAGER = "zktui"
 """The name under which the API server records zktui's writes in `managedFields`."""
 HOSTNAME_TOPOLOGY = "kubernetes.io/hostname"
 MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
 POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name"
+REVISION_LABEL = "controller-revision-hash"
 NAMESPACE_NAME_LABEL = "kubernetes.io/metadata.name"
 """The label that Kubernetes sets on every namespace to the namespace's name."""
 NODE_NAME_FIELD = "metadata.name"
@@ -82,6 +85,15 @@ class AffinityTerm(Struct, frozen=True):
     all_namespaces: bool = False
     namespace_selector: Selector | None = None
     """Adds the namespaces with these labels. A selector that matches everything is stored as `all_namespaces`."""
+    match_label_keys: tuple[str, ...] = ()
+    mismatch_label_keys: tuple[str, ...] = ()
+    """The API server adds a pod's values of both kinds of keys to its selector, but leaves a template as it is."""
+
+    def with_own_labels(self, labels: Labels) -> AffinityTerm:
+        """Return a template's term as a pod with these labels gets it."""
+        selector = _narrow_selector(self.selector, "In", self.match_label_keys, labels)
+        selector = _narrow_selector(selector, "NotIn", self.mismatch_label_keys, labels)
+        return replace(self, selector=selector)
 
     def covers(self, namespace: str, own_namespace: str) -> bool | None:
         """Return whether the term applies to pods in `namespace`, or None if that depends on the namespace's labels."""
@@ -109,6 +121,26 @@ class SpreadConstraint(Struct, frozen=True):
     """Whether nodes that the pod's node selector and affinity exclude are ignored (nodeAffinityPolicy)."""
     honors_taints: bool = False
     """Whether nodes with taints that the pod does not tolerate are ignored (nodeTaintsPolicy)."""
+    match_label_keys: tuple[str, ...] = ()
+    """In a template, the keys whose values in each pod's labels are still to be added to the selector."""
+
+    @property
+    def counted(self) -> Selector | None:
+        """The selector of the pods that count. Unlike elsewhere, an empty one selects none (since Kubernetes 1.27)."""
+        return self.selector if self.selector is not None and self.selector.requirements else None
+
+    def with_own_labels(self, labels: Labels) -> SpreadConstraint:
+        """Return the constraint as it applies to a pod with these labels."""
+        selector = _narrow_selector(self.selector, "In", self.match_label_keys, labels)
+        return replace(self, selector=selector, match_label_keys=())
+
+
+def _narrow_selector(selector: Selector | None, operator: str, keys: Iterable[str], labels: Labels) -> Selector | None:
+    """Add a requirement for each of the keys that the labels have. A missing selector stays missing."""
+    if selector is None:
+        return None
+    added = [Requirement(key, operator, (labels[key],)) for key in keys if key in labels]
+    return Selector(tuple(dict.fromkeys((*selector.requirements, *added)))) if added else selector
 
 
 class HostPort(NamedTuple):
@@ -184,6 +216,16 @@ class PodSpec(Struct, frozen=True):
     config_map_volumes: tuple[tuple[str, str], ...] = ()
     """The (volume name, ConfigMap name) pairs, without projected volumes."""
     host_network: bool = False
+    requests: PodRequests = PodRequests()
+    """The parts of `cpu`, `memory` and `other_requests`. During a resize, all four are what the pod holds now."""
+    priority_class: str | None = None
+
+    @property
+    def ephemeral_claims(self) -> tuple[str, ...]:
+        """The names of the PVCs of generic ephemeral volumes, which are deleted with the pod."""
+        if self.durable_volumes is None:
+            return ()
+        return tuple(claim for volume, claim in self.claim_volumes if volume not in self.durable_volumes)
 
     def get_mounts(self, container: str) -> tuple[tuple[str, str], ...]:
         """Return the mounts of the named container, or those of all containers if its own are unknown."""
@@ -195,6 +237,11 @@ class PodSpec(Struct, frozen=True):
         """Whether the scheduler may place the pod on a cordoned node."""
         taint = Taint("node.kubernetes.io/unschedulable", "NoSchedule")
         return any(toleration.tolerates(taint) for toleration in self.tolerations)
+
+
+class PodTemplate(Struct, frozen=True):
+    labels: Labels = NO_LABELS
+    spec: PodSpec = PodSpec()
 
 
 class ContainerExit(Struct, frozen=True):
@@ -291,6 +338,8 @@ class Pod(Struct, frozen=True):
     restart_counts: tuple[tuple[str, int], ...] = ()
     """The name and the restart count of each container, including sidecars."""
     unready_since: float | None = None
+    may_be_resized: bool = False
+    """Whether its requests may have changed since it was created."""
 
     @property
     def has_log(self) -> bool:
@@ -353,7 +402,7 @@ class Pod(Struct, frozen=True):
 
     @property
     def revision(self) -> str:
-        return self.labels.get("controller-revision-hash", "")
+        return self.labels.get(REVISION_LABEL, "")
 
     @property
     def workload(self) -> tuple[str, str]:

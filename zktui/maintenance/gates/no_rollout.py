@@ -23,6 +23,7 @@ from zktui.maintenance.snapshot.recreation import (
     describe_update_in_progress,
     format_rollout_status_command,
 )
+from zktui.maintenance.snapshot.successor import get_next_revision
 from zktui.util.text import summarize_names
 
 
@@ -141,13 +142,3 @@ def unready_ordinals_reason(statefulset: StatefulSet, pods: Sequence[Pod], pod: 
 
     verb = "is" if len(unready) == 1 else "are"
     return f"With OrderedReady, {pod.name} is not recreated until {summarize_names(unready)} {verb} Ready"
-
-
-def get_next_revision(statefulset: StatefulSet, pod: Pod) -> str:
-    """Return the revision that the pod's successor will get. Below the partition, that is the current revision."""
-    if (
-        statefulset.update_strategy == "RollingUpdate"
-        and parse_ordinal(pod.name) < statefulset.first_ordinal + statefulset.partition
-    ):
-        return statefulset.current_revision
-    return statefulset.update_revision

@@ -187,8 +187,9 @@ def check_restarts(
 
 
 def _is_pinned(snapshot: ClusterSnapshot, pod: Pod) -> bool:
-    """Return whether the pod's node selector, node affinity and volumes allow only its current node."""
+    """Return whether the successor's node selector, node affinity and volumes allow only the pod's current node."""
     scheduling = build_scheduling_state(snapshot)
+    pod = scheduling.build_successor(pod)
     allowed = [
         name
         for name, node in scheduling.nodes.items()

@@ -99,7 +99,7 @@ def _find_stuck(pods: Sequence[Pod], state: SchedulingState) -> list[Pod]:
 
 
 def _is_fully_read(pods: Sequence[Pod], state: SchedulingState) -> bool:
-    claims = {(pod.namespace, claim) for pod in pods for claim in pod.spec.claims}
+    claims = {(pod.namespace, claim) for pod in pods for claim in state.build_successor(pod).spec.claims}
     return not state.node_errors and not state.query_errors and claims <= state.volumes.keys()
 
 

@@ -19,6 +19,7 @@ from zktui.core.kube.objects import (
     PersistentVolume,
     Pod,
     PodSpec,
+    PodTemplate,
     ReplicaCounts,
     StatefulSet,
     VolumeClaim,
@@ -115,6 +116,13 @@ class OwnerKey(Struct, frozen=True):
     name: str
 
 
+class RevisionKey(Struct, frozen=True):
+    """The identity of a ControllerRevision."""
+
+    namespace: str
+    name: str
+
+
 class ClusterSnapshot(Struct, frozen=True):
     """All the evidence for one decision. A key that is missing from a mapping was not requested."""
 
@@ -171,6 +179,8 @@ class ClusterSnapshot(Struct, frozen=True):
     """By `Workload.key`, the pods of each workload that has no replica counts, and of one that lacks Ready pods."""
     permissions: Mapping[str, Observation[bool]] = {}
     """Whether each `verb resource[/subresource] in namespace` is allowed. Read only for a review."""
+    revisions: Mapping[RevisionKey, Observation[PodTemplate]] = {}
+    """The earlier templates of the StatefulSets. Read only for members that will not be recreated as they are."""
 
     def get_member_pods(self, ensemble: Ensemble) -> Pods:
         """Return the ensemble's known pods, including terminating ones."""

@@ -53,6 +53,7 @@ from zktui.maintenance.snapshot.paths import list_due_in_scope, try_paths
 from zktui.maintenance.snapshot.permissions import read_permissions
 from zktui.maintenance.snapshot.placement import may_preempt
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE, RestartFacts, refresh_storage
+from zktui.maintenance.snapshot.revisions import read_revisions
 from zktui.maintenance.snapshot.scope import CheckScope, SnapshotScope
 from zktui.util.structs import replace
 
@@ -87,7 +88,7 @@ async def read_snapshot(
 
     Waiting for an unresponsive member would let all other evidence expire. If one causes a delay, its report is kept
     and everything else is read again without it. Everything is also read again after election paths were tried.
-    `previous` selects what to prefetch. Only its restart facts and its comparisons are in the result.
+    `previous` selects what to prefetch. Only its restart facts, comparisons and revisions are in the result.
     """
     if not scope.compares_data:
         return await _read_with_facts(cluster, members, clock, scope, previous, polls=[])
@@ -208,14 +209,15 @@ async def _read_all(
     prefetch = _Prefetch(polls={}, pods_by_node={}, unresponsive=unresponsive)
     async with asyncio.TaskGroup() as group:
         _start_prefetch(group, cluster, members, scope, previous, prefetch)
-        base_objects = group.create_task(_read_base_objects(cluster, scope, ClusterSnapshot(started_at, timestamp)))
+        known = ClusterSnapshot(started_at, timestamp, revisions=previous.revisions if previous is not None else {})
+        base_objects = group.create_task(_read_base_objects(cluster, scope, known))
         pods = await gather_by_key(
             {
                 ensemble.key: read_ensemble_pods(cluster, ensemble, allow_cached=scope.allows_cached)
                 for ensemble in scope.ensembles
             }
         )
-        snapshot = ClusterSnapshot(started_at, timestamp, pods=pods)
+        snapshot = replace(known, pods=pods)
 
         objects = group.create_task(_read_objects(cluster, scope, snapshot, base_objects, prefetch))
         synced = group.create_task(sync_members(members, scope, snapshot, unresponsive))
@@ -367,6 +369,10 @@ async def _read_objects(
 ) -> ClusterSnapshot:
     """Read everything that comes from the API server."""
     snapshot = replace(await base_objects, pods=snapshot.pods)
+    if scope.for_gates:
+        leaving = [pod for pod in snapshot.list_member_pods(scope.ensembles) if pod.node in scope.nodes]
+        snapshot = replace(snapshot, revisions=await read_revisions(cluster, snapshot, leaving))
+
     capacity_task = None
     filter_task = None
     async with asyncio.TaskGroup() as group:

@@ -166,8 +166,11 @@ def _host_port_reason(pod: Pod, node_pods: Iterable[Pod]) -> str:
 
 
 def get_csi_volumes(pod: Pod, state: SchedulingState) -> dict[str, str]:
-    """Return the pod's volumes that a CSI driver attaches, as a mapping from volume name to driver."""
-    keys = ((pod.namespace, claim) for claim in pod.spec.claims)
+    """Return the pod's volumes that a CSI driver attaches, as a mapping from volume name to driver.
+
+    A successor's new ephemeral volume needs an attachment too, and the old one stands for it.
+    """
+    keys = ((pod.namespace, claim) for claim in (*pod.spec.claims, *pod.spec.ephemeral_claims))
     volumes = (state.volumes.get(key) or state.volumes_by_claim_ref.get(key) for key in keys)
     return {volume.name: volume.driver for volume in volumes if volume is not None and volume.driver}
 

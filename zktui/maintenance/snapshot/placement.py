@@ -3,6 +3,8 @@
 Source: the filters of kube-scheduler's default profile as of 1.31 and later. Preferences are ignored, because they only
 choose among these nodes. Anything unknown rejects a node, with one exception: if CSINodes cannot be read, the unknown
 attach limits are reported as a caveat.
+
+Each public function takes the running pod, and places its successor.
 """
 
 from __future__ import annotations
@@ -31,6 +33,7 @@ def find_placement(pod: Pod, state: SchedulingState, *, preempts: bool = True) -
 
     Like the scheduler, it counts on preemption only if no node has room.
     """
+    pod = state.build_successor(pod)
     feasible: list[str] = []
     rejections: list[tuple[str, str]] = []
     affinity = build_affinity_state(pod, state)
@@ -57,7 +60,7 @@ def find_first_node(pod: Pod, state: SchedulingState, spared: Collection[str] = 
 
 def find_free_node(pod: Pod, nodes: Iterable[Node], state: SchedulingState) -> str | None:
     """Return the first of these nodes that can take the pod without preemption."""
-    affinity = build_affinity_state(pod, state)
+    affinity = build_affinity_state(state.build_successor(pod), state)
     return next((node.name for node in nodes if not _rejection_reason(affinity, node, state)), None)
 
 
@@ -75,6 +78,7 @@ def may_preempt(pod: Pod, others: Iterable[Pod]) -> bool:
 
 def iter_preemption_nodes(pod: Pod, state: SchedulingState, spared: Collection[str] = ()) -> Iterator[str]:
     """Yield the nodes that could take the pod without their pods of a lower priority, other than the `spared` UIDs."""
+    pod = state.build_successor(pod)
     if not pod.spec.can_preempt:
         return
 
@@ -123,13 +127,13 @@ def _uncertainty_reason(pod: Pod, state: SchedulingState) -> str:
 
 def iter_candidate_nodes(pods: Iterable[Pod], nodes: Iterable[Node], state: SchedulingState) -> Iterator[str]:
     """Yield the nodes that pass all filters except capacity for any of the pods. Only these are worth reading."""
-    affinities = [build_affinity_state(pod, state) for pod in pods]
+    affinities = [build_affinity_state(state.build_successor(pod), state) for pod in pods]
     return (node.name for node in nodes if any(not _unfit_reason(affinity, node, state) for affinity in affinities))
 
 
 def find_unfit_nodes(pod: Pod, state: SchedulingState) -> frozenset[str]:
     """Return the nodes that cannot take the pod, regardless of free capacity."""
-    affinity = build_affinity_state(pod, state)
+    affinity = build_affinity_state(state.build_successor(pod), state)
     return frozenset(node.name for node in state.nodes.values() if _unfit_reason(affinity, node, state))
 
 
@@ -137,6 +141,7 @@ def find_uncordon_candidates(pod: Pod, snapshot: ClusterSnapshot) -> tuple[str, 
     """Return the cordoned nodes on which a pending pod could run if only that node were uncordoned."""
     names: list[str] = []
     base = build_scheduling_state(snapshot)
+    pod = base.build_successor(pod)
     for node in base.nodes.values():
         if node.unschedulable:
             state = replace(base, uncordoned=frozenset({node.name}))

@@ -192,8 +192,9 @@ def _count_spreads(pod: Pod, others: Iterable[tuple[Pod, Node]], state: Scheduli
             )
         }
         counts = Counter({state.nodes[name].labels[constraint.topology_key]: 0 for name in counted})
+        selector = constraint.counted
         for other, node in namespace_pods:
-            if node.name in counted and constraint.selector is not None and constraint.selector.matches(other.labels):
+            if node.name in counted and selector is not None and selector.matches(other.labels):
                 counts[node.labels[constraint.topology_key]] += 1
         self_match = int(constraint.selector is not None and constraint.selector.matches(pod.labels))
         spreads.append(SpreadCounts(constraint, counts, self_match))
@@ -204,11 +205,11 @@ def _count_spreads(pod: Pod, others: Iterable[tuple[Pod, Node]], state: Scheduli
 
 
 def list_required_queries(pod: Pod, state: SchedulingState) -> frozenset[PodQuery]:
-    """Return the queries for the pods that this pod's rules select and that may not have been read yet.
+    """Return the queries for the pods that the successor's rules select and that may not have been read yet.
 
     Anti-affinity by hostname needs no query, because the pods of each candidate node are read anyway.
     """
-    return frozenset(query for query, _ in _list_missing_queries(pod, state))
+    return frozenset(query for query, _ in _list_missing_queries(state.build_successor(pod), state))
 
 
 def _list_missing_queries(pod: Pod, state: SchedulingState) -> list[tuple[PodQuery, str]]:
@@ -250,8 +251,8 @@ def _iter_queries(pod: Pod) -> Iterable[tuple[PodQuery, str]]:
                 yield (namespace, term.selector), key
 
     for constraint in pod.spec.spread:
-        if constraint.selector is not None:
-            yield (pod.namespace, constraint.selector), _ALL_NODES
+        if constraint.counted is not None:
+            yield (pod.namespace, constraint.counted), _ALL_NODES
 
 
 def _list_namespaces(term: AffinityTerm, owner: Pod) -> Iterable[str]:

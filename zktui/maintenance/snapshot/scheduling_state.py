@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import Node, PersistentVolume, Pod, Taint
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, PodQuery, Pods
+from zktui.maintenance.snapshot.successor import Templates
 from zktui.util.structs import replace
 
 UNSCHEDULABLE = Taint("node.kubernetes.io/unschedulable", "NoSchedule")
@@ -39,6 +40,11 @@ class SchedulingState(Struct, frozen=True):
     drained_node: str = ""
     uncordoned: frozenset[str] = frozenset()
     """The nodes that are treated as uncordoned."""
+    templates: Templates = Templates()
+
+    def build_successor(self, pod: Pod) -> Pod:
+        """Return the pod that the scheduler gets to place. See `snapshot.successor`."""
+        return self.templates.build_successor(pod)
 
     def is_cordoned(self, node: Node) -> bool:
         """Return whether the node will be cordoned when the pod is scheduled."""
@@ -57,15 +63,17 @@ class SchedulingState(Struct, frozen=True):
         return replace(self, pods_by_node={**self.pods_by_node, node: staying}, repelling_pods=repelling)
 
     def move(self, pod: Pod, node: str) -> SchedulingState:
-        """Return the state with the pod on this node, instead of its own."""
-        moved = replace(pod, node=node)
+        """Return the state with the pod's successor on this node, instead of the pod on its own."""
+        moved = replace(self.build_successor(pod), node=node)
         by_node = dict(self.pods_by_node)
         by_node[pod.node] = tuple(other for other in by_node.get(pod.node, ()) if other.uid != pod.uid)
         by_node[node] = (*by_node.get(node, ()), moved)
 
         repelling = self.repelling_pods
-        if pod.spec.anti_affinity:
-            repelling = (*(other for other in repelling if other.uid != pod.uid), moved)
+        if pod.spec.anti_affinity or moved.spec.anti_affinity:
+            repelling = tuple(other for other in repelling if other.uid != pod.uid)
+        if moved.spec.anti_affinity:
+            repelling = (*repelling, moved)
         return replace(self, pods_by_node=by_node, repelling_pods=repelling)
 
 
@@ -88,6 +96,7 @@ def build_scheduling_state(snapshot: ClusterSnapshot, *, uncordoned: frozenset[s
         attach_limits=limits if attach_limits.value is not None or attach_limits.absent else None,
         attach_limits_error=attach_limits.reason,
         uncordoned=uncordoned,
+        templates=Templates.from_snapshot(snapshot),
     )
 
 

@@ -127,3 +127,10 @@ def test_level_of_the_deadlock_finding(case, expected):
 def test_acknowledged_deadlock_is_a_warning_that_still_needs_its_code():
     (finding,) = list_deadlocks(TWO_STUCK.given(acknowledged=frozenset({DEADLOCK_CODE})))
     assert (finding.level, finding.needs_acknowledgment) == (WARN, True)
+
+
+@pytest.mark.parametrize(("durable_volumes", "codes"), [((), []), (("scratch",), [DEADLOCK_CODE])])
+def test_only_a_volume_that_outlives_its_pod_can_keep_it_from_moving(durable_volumes, codes):
+    spec = PodSpec(claims=("unread",), claim_volumes=(("scratch", "unread"),), durable_volumes=durable_volumes)
+    findings = plan_with_brokers(spec, spec).list_findings()
+    assert [finding.code for finding in findings if finding.code == DEADLOCK_CODE] == codes

@@ -29,6 +29,7 @@ from zktui.core.kube.objects import (
     Pod,
     PodKey,
     PodSpec,
+    PodTemplate,
     ReplicaCounts,
     StatefulSet,
     Taint,
@@ -198,6 +199,9 @@ class FakeKubeClient:
             return Rejection(404, "NotFound", "not found", self.clock.now())
         selector = {HOSTNAME_TOPOLOGY: name.replace("daemon", "node")} if name.startswith("daemon-") else {}
         return await self._reply(lambda: PodSpec(node_selector=selector))
+
+    async def get_revision_template(self, namespace: str, name: str) -> Reply[PodTemplate]:
+        return Rejection(404, "NotFound", "not found", self.clock.now())
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
         return await self._reply(self.world.list_claims)

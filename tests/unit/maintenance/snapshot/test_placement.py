@@ -383,7 +383,8 @@ def is_feasible_by_reference(member: Pod, node: Node, others: list[Pod], nodes: 
         if key not in node.labels:
             return False
         counts = {n.labels[key]: 0 for n in domains}
-        for other in others:
+        counted = [] if rule.selector == Selector() else others  # as in the scheduler's countPodsMatchSelector
+        for other in counted:
             if nodes[other.node] in domains and rule.selector is not None and rule.selector.matches(other.labels):
                 counts[nodes[other.node].labels[key]] += 1
         matches_self = rule.selector is not None and rule.selector.matches(member.labels)

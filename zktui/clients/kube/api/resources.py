@@ -65,6 +65,9 @@ REPLICA_COUNTS: dict[str, Resource[structs.Replicated, objects.ReplicaCounts]] =
 DAEMONSET_TEMPLATES: Resource[structs.DaemonSet, objects.PodSpec] = Resource(
     api_resources.DAEMONSETS, structs.DaemonSet, decode.decode_daemonset_template
 )
+REVISION_TEMPLATES: Resource[structs.ControllerRevision, objects.PodTemplate] = Resource(
+    api_resources.CONTROLLER_REVISIONS, structs.ControllerRevision, decode.decode_revision_template
+)
 BUDGETS: Resource[structs.PodDisruptionBudget, objects.DisruptionBudget] = Resource(
     api_resources.BUDGETS, structs.PodDisruptionBudget, decode.decode_budget
 )

@@ -21,6 +21,7 @@ from zktui.clients.kube.api.resources import (
     NODES,
     PODS,
     REPLICA_COUNTS,
+    REVISION_TEMPLATES,
     STATEFULSETS,
     VOLUMES,
     Resource,
@@ -45,6 +46,7 @@ from zktui.core.kube.objects import (
     Pod,
     PodKey,
     PodSpec,
+    PodTemplate,
     ReplicaCounts,
     StatefulSet,
     Taint,
@@ -242,6 +244,9 @@ class HttpKubeClient:
 
     async def get_daemonset_template(self, namespace: str, name: str) -> Reply[PodSpec]:
         return await self._get(DAEMONSET_TEMPLATES, namespace, name)
+
+    async def get_revision_template(self, namespace: str, name: str) -> Reply[PodTemplate]:
+        return await self._get(REVISION_TEMPLATES, namespace, name)
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
         return await self._list_cached(SourceKind.CLAIMS, CLAIMS, namespace)

@@ -11,11 +11,13 @@ from zktui.clients.kube.codec.pod import (
     decode_node_terms,
     decode_pod_spec,
     decode_selector,
+    decode_template,
     find_condition,
     find_true_condition,
     find_unfinished_init_container,
     summarize_status,
 )
+from zktui.clients.kube.codec.requests import may_be_resized
 from zktui.clients.kube.codec.scalars import format_micro_time, parse_int_quantity, parse_millicores
 from zktui.core.discovery.detect import detect_server_container, is_idle_container
 from zktui.core.kube.held_partition import HELD_ANNOTATION, parse_original_partition
@@ -31,6 +33,7 @@ from zktui.core.kube.objects import (
     PersistentVolume,
     Pod,
     PodSpec,
+    PodTemplate,
     ReplicaCounts,
     StatefulSet,
     Taint,
@@ -61,7 +64,7 @@ def decode_pod(item: structs.Pod) -> Pod:
     meta = item.metadata
     status = item.status
     labels = meta.labels or NO_LABELS
-    spec = decode_pod_spec(item.spec, labels, meta.name)
+    spec = decode_pod_spec(item.spec, labels, meta.name, status)
     ready = find_true_condition(status.conditions, "Ready")
     unready = next((c for c in status.conditions or () if c.type == "Ready" and c is not ready), None)
     target = find_true_condition(status.conditions, "DisruptionTarget")
@@ -111,6 +114,7 @@ def decode_pod(item: structs.Pod) -> Pod:
         finalizers=tuple(meta.finalizers or ()),
         waits=decode_waits((*(status.init_container_statuses or ()), *statuses)),
         restart_counts=tuple((container.name, container.restart_count) for container in long_running),
+        may_be_resized=may_be_resized(item),
     )
 
 
@@ -189,7 +193,7 @@ def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
     spec = item.spec
     status = item.status
     rolling = spec.update_strategy.rolling_update or structs.RollingUpdate()
-    template_labels = spec.template.metadata.labels or NO_LABELS
+    template = decode_template(spec.template)
     return StatefulSet(
         namespace=meta.namespace,
         name=meta.name,
@@ -211,8 +215,8 @@ def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
         min_ready_seconds=spec.min_ready_seconds,
         service=spec.service_name,
         selector=decode_selector(spec.selector),
-        template_labels=template_labels,
-        template=decode_pod_spec(spec.template.spec, template_labels),
+        template_labels=template.labels,
+        template=template.spec,
         created_at=parse_timestamp(meta.creation_timestamp),
         override=parse_override_annotations(spec.template.metadata.annotations),
         original_partition=parse_original_partition((meta.annotations or {}).get(HELD_ANNOTATION, "")),
@@ -221,6 +225,10 @@ def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
 
 def decode_daemonset_template(item: structs.DaemonSet) -> PodSpec:
     return decode_pod_spec(item.spec.template.spec)
+
+
+def decode_revision_template(item: structs.ControllerRevision) -> PodTemplate:
+    return decode_template(item.data.spec.template)
 
 
 def decode_replica_counts(item: structs.Replicated) -> ReplicaCounts:

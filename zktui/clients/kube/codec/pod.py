@@ -11,7 +11,7 @@ from typing import Any
 
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.codec.container_states import decode_exit
-from zktui.clients.kube.codec.scalars import parse_int_quantity, parse_millicores
+from zktui.clients.kube.codec.requests import decode_requests
 from zktui.core.kube.labels import NO_LABELS, Labels, Requirement, Selector
 from zktui.core.kube.objects import (
     AffinityTerm,
@@ -19,6 +19,7 @@ from zktui.core.kube.objects import (
     HostPort,
     InitContainer,
     PodSpec,
+    PodTemplate,
     SpreadConstraint,
     Toleration,
 )
@@ -28,13 +29,18 @@ from zktui.util.text import parse_timestamp
 DEFAULT_GRACE_SECONDS = 30
 """The API server's default for terminationGracePeriodSeconds, used if the object lacks the field."""
 _DEFAULT_HOST_IP = HostPort(0).ip
+_NO_STATUS = structs.PodStatus()
 
 
-def decode_pod_spec(spec: structs.PodSpec, labels: Labels = NO_LABELS, pod_name: str = "") -> PodSpec:
+def decode_pod_spec(
+    spec: structs.PodSpec, labels: Labels | None = None, pod_name: str = "", status: structs.PodStatus = _NO_STATUS
+) -> PodSpec:
     """Convert a pod spec.
 
-    `labels` and `pod_name` belong to the pod itself. Spread constraints (matchLabelKeys) and ephemeral PVCs need them.
+    A template lacks the other arguments. Spread constraints (matchLabelKeys) need the pod's labels, ephemeral PVCs its
+    name, and requests its status.
     """
+    requests, total = decode_requests(spec, status)
     containers = tuple(decode_container(container) for container in spec.containers or ())
     volumes = spec.volumes or ()
     claim_volumes = _list_claim_volumes(volumes, pod_name)
@@ -49,9 +55,10 @@ def decode_pod_spec(spec: structs.PodSpec, labels: Labels = NO_LABELS, pod_name:
         anti_affinity=_decode_pod_affinity(affinity.pod_anti_affinity),
         affinity=_decode_pod_affinity(affinity.pod_affinity),
         spread=_decode_spread_constraints(spec.topology_spread_constraints or (), labels),
-        cpu=_compute_pod_request(spec, "cpu"),
-        memory=_compute_pod_request(spec, "memory"),
-        other_requests=_decode_other_requests(spec),
+        cpu=total.cpu,
+        memory=total.memory,
+        other_requests=total.other,
+        requests=requests,
         host_ports=_decode_host_ports(spec),
         claims=tuple(claim for _, claim in claim_volumes),
         empty_dirs=tuple(volume.name for volume in volumes if volume.empty_dir is not None),
@@ -66,9 +73,27 @@ def decode_pod_spec(spec: structs.PodSpec, labels: Labels = NO_LABELS, pod_name:
             (volume.name, str(volume.config_map.get("name", ""))) for volume in volumes if volume.config_map
         ),
         priority=spec.priority or 0,
+        priority_class=spec.priority_class_name or None,
         can_preempt=spec.preemption_policy != "Never",
         host_network=spec.host_network,
     )
+
+
+def decode_template(item: structs.PodTemplateSpec) -> PodTemplate:
+    """Convert a template, with the defaults that the API server gives only to the pods that are made from it."""
+    spec = item.spec
+    for container in (*(spec.init_containers or ()), *(spec.containers or ())):
+        _set_container_defaults(container, host_network=spec.host_network)
+    return PodTemplate(item.metadata.labels or NO_LABELS, decode_pod_spec(spec))
+
+
+def _set_container_defaults(container: structs.Container, *, host_network: bool) -> None:
+    resources = container.resources
+    if resources is not None and resources.limits:
+        resources.requests = resources.limits | (resources.requests or {})
+    if host_network:
+        for port in container.ports or ():
+            port.host_port = port.container_port
 
 
 def _list_sidecars(spec: structs.PodSpec) -> list[structs.Container]:
@@ -182,31 +207,29 @@ def _decode_affinity_term(term: structs.PodAffinityTerm) -> AffinityTerm:
         namespaces=tuple(term.namespaces or ()),
         all_namespaces=all_namespaces,
         namespace_selector=None if all_namespaces else namespace_selector,
+        match_label_keys=tuple(term.match_label_keys or ()),
+        mismatch_label_keys=tuple(term.mismatch_label_keys or ()),
     )
 
 
 def _decode_spread_constraints(
-    items: Iterable[structs.TopologySpreadConstraint], labels: Labels
+    items: Iterable[structs.TopologySpreadConstraint], labels: Labels | None
 ) -> tuple[SpreadConstraint, ...]:
     """Convert the hard constraints only. As in the scheduler, matchLabelKeys adds the pod's labels to the selector."""
     constraints: list[SpreadConstraint] = []
     for item in items:
         if item.when_unsatisfiable != "DoNotSchedule":
             continue
-        selector = decode_selector(item.label_selector)
-        own_labels = {key: labels[key] for key in item.match_label_keys or () if key in labels}
-        if selector is not None and own_labels:
-            selector = Selector((*selector.requirements, *Selector.from_labels(own_labels).requirements))
-        constraints.append(
-            SpreadConstraint(
-                max_skew=item.max_skew,
-                topology_key=item.topology_key,
-                selector=selector,
-                min_domains=item.min_domains or 1,
-                honors_affinity=item.node_affinity_policy != "Ignore",
-                honors_taints=item.node_taints_policy == "Honor",
-            )
+        constraint = SpreadConstraint(
+            max_skew=item.max_skew,
+            topology_key=item.topology_key,
+            selector=decode_selector(item.label_selector),
+            min_domains=item.min_domains or 1,
+            honors_affinity=item.node_affinity_policy != "Ignore",
+            honors_taints=item.node_taints_policy == "Honor",
+            match_label_keys=tuple(item.match_label_keys or ()),
         )
+        constraints.append(constraint if labels is None else constraint.with_own_labels(labels))
     return tuple(constraints)
 
 
@@ -218,51 +241,6 @@ def _decode_host_ports(spec: structs.PodSpec) -> tuple[HostPort, ...]:
             if port.host_port:
                 host_ports.append(HostPort(port.host_port, port.protocol or "TCP", port.host_ip or _DEFAULT_HOST_IP))
     return tuple(host_ports)
-
-
-def _decode_other_requests(spec: structs.PodSpec) -> tuple[tuple[str, int], ...]:
-    """Return the pod's requests for resources other than CPU and memory."""
-    names = set(spec.overhead or ())
-    for item in (spec, *(spec.containers or ()), *(spec.init_containers or ())):
-        if item.resources is not None:
-            names.update(item.resources.requests or ())
-
-    requests: list[tuple[str, int]] = []
-    for name in sorted(names - {"cpu", "memory"}):
-        if amount := _compute_pod_request(spec, name):
-            requests.append((name, amount))
-    return tuple(requests)
-
-
-def _compute_pod_request(spec: structs.PodSpec, resource: str) -> int:
-    """Return the amount that the scheduler reserves for the pod, as upstream's PodRequests computes it.
-
-    That is the sum of the containers and sidecars, or the peak of the init phase if it is larger. A pod-level request
-    replaces that amount. Overhead is added on top.
-    """
-    parse = parse_millicores if resource == "cpu" else parse_int_quantity
-    overhead = parse((spec.overhead or {}).get(resource, "0"))
-    pod_requests = spec.resources.requests if spec.resources else None
-    if pod_requests and pod_requests.get(resource):
-        return parse(pod_requests[resource]) + overhead
-
-    sidecars = 0
-    init_peak = 0
-    for init in spec.init_containers or ():
-        request = _parse_container_request(init, resource)
-        init_peak = max(init_peak, sidecars + request)
-        if init.restart_policy == "Always":
-            sidecars += request
-
-    containers = sum(_parse_container_request(container, resource) for container in spec.containers or ())
-    return max(containers + sidecars, init_peak) + overhead
-
-
-def _parse_container_request(item: structs.Container, resource: str) -> int:
-    if item.resources is None or item.resources.requests is None:
-        return 0
-    text = item.resources.requests.get(resource, "0")
-    return parse_millicores(text) if resource == "cpu" else parse_int_quantity(text)
 
 
 def _get_claim_name(volume: structs.PodVolume, pod_name: str) -> str:

@@ -107,6 +107,8 @@ class PodAffinityTerm(WireStruct):
     label_selector: LabelSelector | None = None
     namespaces: list[str] | None = None
     namespace_selector: LabelSelector | None = None
+    match_label_keys: list[str] | None = None
+    mismatch_label_keys: list[str] | None = None
 
 
 class PodAffinity(WireStruct):
@@ -227,6 +229,7 @@ class PodSpec(WireStruct):
     volumes: list[PodVolume] | None = None
     termination_grace_period_seconds: int | None = None
     priority: int | None = None
+    priority_class_name: str | None = None
     preemption_policy: str | None = None
 
 
@@ -254,6 +257,10 @@ class ContainerState(WireStruct):
     running: ContainerStateRunning | None = None
 
 
+class EnactedResources(WireStruct):
+    requests: StringMap | None = None
+
+
 class ContainerStatus(WireStruct):
     name: str = ""
     ready: bool = False
@@ -262,6 +269,8 @@ class ContainerStatus(WireStruct):
     container_id: str = msgspec.field(default="", name="containerID")
     state: ContainerState | None = None
     last_state: ContainerState | None = None
+    resources: EnactedResources | None = None
+    allocated_resources: StringMap | None = None
 
 
 class PodIP(WireStruct):
@@ -278,6 +287,9 @@ class PodStatus(WireStruct):
     conditions: list[Condition] | None = None
     container_statuses: list[ContainerStatus] | None = None
     init_container_statuses: list[ContainerStatus] | None = None
+    resources: EnactedResources | None = None
+    allocated_resources: StringMap | None = None
+    resize: str | None = None  # Conditions have replaced this since Kubernetes 1.33.
 
 
 class Pod(KubeObject):
@@ -350,6 +362,11 @@ class DaemonSetSpec(WireStruct):
 
 class DaemonSet(KubeObject):
     spec: DaemonSetSpec = msgspec.field(default_factory=DaemonSetSpec)
+
+
+class ControllerRevision(KubeObject):
+    data: DaemonSet = msgspec.field(default_factory=DaemonSet)
+    """A patch that has only `spec.template`, for a StatefulSet as for a DaemonSet."""
 
 
 class RollingUpdate(WireStruct):

@@ -15,7 +15,7 @@ from msgspec import Struct
 from zktui.core.diagnosis.voter_list import get_pod_name
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.manager_profiles import Setting
-from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, AffinityTerm, Pod
+from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, AffinityTerm, Pod, SpreadConstraint
 from zktui.core.kube.unstructured import get_nested, get_objects
 from zktui.core.zookeeper.quorum_verifier import compute_margin, majority_size
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, ServerMode, VoterView
@@ -265,6 +265,11 @@ def _selects(selector: Selector | None, group: Ensemble) -> bool:
     return selector is not None and selector.matches(group.statefulset.template_labels)
 
 
+def _spreads_members(rule: SpreadConstraint, group: Ensemble) -> bool:
+    counts_pods = rule.counted is not None or bool(rule.match_label_keys)
+    return counts_pods and _selects(rule.selector, group)
+
+
 def _evaluate_single_group(inventory: Inventory, group: Ensemble) -> CheckEvidence:
     """Evaluate the anti-affinity of an ensemble whose members all have the same controller."""
     terms = _list_required_terms(group)
@@ -274,7 +279,7 @@ def _evaluate_single_group(inventory: Inventory, group: Ensemble) -> CheckEviden
     if effective:
         return _evaluate_topology_keys(inventory, sorted({term.topology_key for term in effective}))
 
-    spread = [rule for rule in group.statefulset.template.spread if _selects(rule.selector, group)]
+    spread = [rule for rule in group.statefulset.template.spread if _spreads_members(rule, group)]
     skews = [rule.max_skew for rule in spread if rule.topology_key == HOSTNAME_TOPOLOGY]
     if skews:
         skew = min(skews)
@@ -404,4 +409,5 @@ def _iter_replacements(inventory: Inventory) -> Iterator[Pod]:
         spec = replace(owner.template, claims=(), affinity=())
         first_pod = Pod(owner.namespace, owner.name, uid="", labels=owner.template_labels)
         for pod in list_group_pods(inventory, group) or [first_pod]:
-            yield replace(pod, spec=spec)
+            spread = tuple(rule.with_own_labels(pod.labels) for rule in spec.spread)
+            yield replace(pod, spec=replace(spec, spread=spread))

@@ -253,6 +253,12 @@ def test_spread_constraint_must_select_members_with_skew_of_one(skew: int, resul
     assert run_node_check(inventory, "anti-affinity").result is CheckResult.WARN
 
 
+@pytest.mark.parametrize(("keys", "result"), [((), CheckResult.WARN), (("app",), CheckResult.PASS)])
+def test_empty_spread_selector_needs_label_keys(keys: tuple[str, ...], result: CheckResult) -> None:
+    rule = SpreadConstraint(1, HOSTNAME_LABEL, Selector(), match_label_keys=keys)
+    assert run_node_check(make_inventory_with_template(document={}, spread=(rule,)), "anti-affinity").result is result
+
+
 @pytest.mark.parametrize(
     ("extra_node", "result"),
     [
