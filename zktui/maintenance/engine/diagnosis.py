@@ -11,9 +11,13 @@ from zktui.core.diagnosis.problem import Problem
 from zktui.core.diagnosis.rules.members import ABSENCE_CODES, MEMBER_DOWN
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.gates.down_ensembles import is_waived
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep
+from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
 from zktui.maintenance.state.run_state import PauseReason, StepContext
+from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.util.structs import replace
+
+SCHEDULER_RETRY_SECONDS = 15.0
+"""The time after an uncordon in which the scheduler tries a Pending pod again. It backs off for up to 10 s."""
 
 
 class _Explained(NamedTuple):
@@ -30,7 +34,7 @@ def report_causes(ctx: StepContext, lookups: Sequence[Lookup]) -> None:
 
     evicted = [pod for pod in node.pods if pod.member and pod.step.is_deleted]
     explained = _iter_explained(ctx, evicted, lookups)
-    unexpected = [entry for entry in explained if not _is_pending_as_planned(entry, node, evicted)]
+    unexpected = [entry for entry in explained if not _is_pending_as_planned(ctx, entry, evicted)]
     for entry in unexpected:
         _journal_cause(ctx, entry)
 
@@ -59,11 +63,19 @@ def _iter_explained(ctx: StepContext, evicted: Sequence[PodRun], lookups: Sequen
             yield _Explained(problem, ensemble.namespace, pods.get(problem.subject))
 
 
-def _is_pending_as_planned(entry: _Explained, node: NodeRun, evicted: Sequence[PodRun]) -> bool:
-    """Return whether the member has no other node, and its own is yet to be uncordoned."""
-    if node.step is NodeStep.REJOIN:
+def _is_pending_as_planned(ctx: StepContext, entry: _Explained, evicted: Sequence[PodRun]) -> bool:
+    """Return whether the member has no other node, and the scheduler is yet to see its own uncordoned."""
+    pod = next((pod for pod in evicted if pod.step is PodStep.UNSCHEDULABLE and _is_replacement(entry, pod)), None)
+    if pod is None:
         return False
-    return any(pod.step is PodStep.UNSCHEDULABLE and _is_replacement(entry, pod) for pod in evicted)
+    if ctx.node.step is not NodeStep.REJOIN:
+        return True
+
+    # Until the scheduler's next attempt, the pod keeps the refusal from before the uncordon.
+    cause = entry.problem.cause
+    is_refusal = cause is not None and cause.reason == "FailedScheduling"
+    since_uncordon = ctx.get_wait_time(WaitKey(Awaited.POD_STEP, pod.key.uid))
+    return is_refusal and ctx.node.uncordoned and since_uncordon < SCHEDULER_RETRY_SECONDS
 
 
 def _journal_cause(ctx: StepContext, entry: _Explained) -> None:

@@ -16,11 +16,12 @@ from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.engine.unplanned import is_in_planned_election
 from zktui.maintenance.gates.down_ensembles import format_down_code, is_ensemble_down, is_waived
+from zktui.maintenance.gates.exec_checks import is_outage_accepted
 from zktui.maintenance.model.outcome import EnsembleCondition
 from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep, PodRun
 from zktui.maintenance.state.run_state import QuorumObservation, StepContext
 from zktui.util.structs import replace
-from zktui.util.text import summarize_names
+from zktui.util.text import format_duration, summarize_names
 
 JOURNAL_POLL_INTERVAL = 2.0
 """Seconds between two `poll` entries in the journal while quorum is lost or unknown."""
@@ -155,8 +156,11 @@ def _has_waiver_changed(ctx: StepContext, ensemble: Ensemble) -> bool:
 
 def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, update: str) -> None:
     old = ctx.state.observed.quorums.get(ensemble.key)
-    new = _build_observation(ctx, quorum, old)
+    new = _build_observation(ctx, ensemble, quorum, old)
     description = f"Quorum unconfirmed: {quorum.describe_late()}" if quorum.late else describe_quorum(quorum)
+    missing_for = ctx.now - new.missing_since if new.missing_since is not None else 0.0
+    if missing_for >= ANNOUNCE_AFTER:  # The line is late, and the quorum can be back within the same second.
+        description += f" (for the last {format_duration(int(missing_for))})"
     text = ctx.label_ensemble(ensemble, description)
     routine = old is None or is_waived(ctx.state, ensemble) or not _is_news(ctx, ensemble, old, new)
 
@@ -177,7 +181,9 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, u
     ctx.update_observed(quorums={**ctx.state.observed.quorums, ensemble.key: new})
 
 
-def _build_observation(ctx: StepContext, quorum: QuorumStatus, old: QuorumObservation | None) -> QuorumObservation:
+def _build_observation(
+    ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, old: QuorumObservation | None
+) -> QuorumObservation:
     # A run acts on timeouts as on a loss, which is the safe side. Its report tells them apart by `late`.
     health = QuorumHealth.NO_QUORUM if quorum.late else quorum.health
     new = QuorumObservation(
@@ -192,7 +198,11 @@ def _build_observation(ctx: StepContext, quorum: QuorumStatus, old: QuorumObserv
         return new
 
     since = old.missing_since if old is not None and old.missing_since is not None else ctx.now
-    return replace(new, missing_since=since, is_announced=ctx.now - since >= ANNOUNCE_AFTER)
+    was_announced = old is not None and old.is_announced
+    is_accepted = any(is_outage_accepted(node, ensemble) for node in ctx.run.nodes)
+    is_outage = is_accepted and quorum.health is QuorumHealth.NO_QUORUM  # neither an election nor a slow poll
+    is_announced = was_announced or is_outage or ctx.now - since >= ANNOUNCE_AFTER
+    return replace(new, missing_since=since, is_announced=is_announced)
 
 
 def _has_changed(old: QuorumObservation, new: QuorumObservation) -> bool:
