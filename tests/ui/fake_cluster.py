@@ -64,6 +64,9 @@ class FakeMembers:
     async def read_metrics(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberDetail:
         return MemberDetail(ephemerals=0, expired_sessions=0)
 
+    async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
+        return Rejection(403, "Forbidden", f"{command} is not enabled", 0.0)
+
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()
 

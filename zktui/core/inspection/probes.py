@@ -25,7 +25,7 @@ _ECHO_TO_NC_PATTERN = re.compile(rf"""\becho\s+["']?(ruok|srvr|stat|mntr|conf|is
 """Matches a four-letter word that is sent with a trailing newline.
 
 ZooKeeper does not read the newline, so its close resets the connection, and an nc that sees the error (OpenBSD's) drops
-the reply. This happens mostly under load.
+the reply. This happens mostly under load, and never with Netty, which reads the newline (see `netty`).
 """
 _ACCEPTS_NO_QUORUM_PATTERN = re.compile(
     r"\bMode[: \\]*[|][A-Za-z ]*not currently serving|not currently serving[a-z \\]*[|]\^?Mode\b"

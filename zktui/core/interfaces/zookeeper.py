@@ -87,7 +87,13 @@ class SharingDialer(Protocol):
         ...
 
 
-class MemberClient(Protocol):
+class FourLetterClient(Protocol):
+    async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
+        """Return a member's reply to a four-letter word, or a `Rejection` with code 403 if the word is not enabled."""
+        ...
+
+
+class MemberClient(FourLetterClient, Protocol):
     """Queries ZooKeeper servers through a `Dialer`."""
 
     async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
@@ -143,12 +149,6 @@ class MemberClient(Protocol):
 
     async def read_connection_limit(self, ensemble: Ensemble, pod: Pod, timeout: float = 2.0) -> int | None:
         """Return the member's `maxClientCnxns`, which is 0 without a limit, or None if it is unknown. Never raises."""
-        ...
-
-
-class FourLetterClient(Protocol):
-    async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
-        """Return a member's reply to a four-letter word, or a `Rejection` with code 403 if the word is not enabled."""
         ...
 
 

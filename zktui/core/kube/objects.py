@@ -227,6 +227,10 @@ class PodSpec(Struct, frozen=True):
             return ()
         return tuple(claim for volume, claim in self.claim_volumes if volume not in self.durable_volumes)
 
+    def get_container(self, name: str) -> Container:
+        """Return the container or sidecar, or an empty one if there is none of that name."""
+        return next((item for item in (*self.containers, *self.sidecars) if item.name == name), Container(name))
+
     def get_mounts(self, container: str) -> tuple[tuple[str, str], ...]:
         """Return the mounts of the named container, or those of all containers if its own are unknown."""
         mounts = next((c.mounts for c in (*self.containers, *self.sidecars) if c.name == container), None)

@@ -32,7 +32,7 @@ _PUBLIC_ARGUMENT_PATTERNS = (
     r"(-c|trap)\b",
     "(-Xmx|--heap=|-XX:MaxRAMPercentage=)[^ ]+",
     r"-D(log(back|4j2?).configuration(File)?|java.security.properties|sun.net.inetaddr.ttl|hbase.home.dir)=[^ ]+",
-    "-Dzookeeper.((secureC|c)lientPort(Address)?|admin.(serverPort|enableServer))=[^ ]+",
+    "-Dzookeeper.((secureC|c)lientPort(Address)?|admin.(serverPort|enableServer)|serverCnxnFactory)=[^ ]+",
     "-D(zookeeper|hbase|kafka)[.]([a-z]+[.])?([a-z]*logs?|logger|threshold|level)([.][A-Za-z]+)?=([^ ]*, )*[^ ]*",
 )
 """Extended regular expressions for the arguments that leave the pod. A rule that needs another one adds it here."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Sequence
 
+from zktui.core.inspection.netty import PRINT_SETTINGS_COMMAND, uses_netty
 from zktui.core.inspection.probes import (
     ProbeBehavior,
     ProbeTarget,
@@ -12,8 +13,9 @@ from zktui.core.inspection.probes import (
     classify_command,
     list_scripts,
 )
-from zktui.core.interfaces import PodExecutor, Success
+from zktui.core.interfaces import FourLetterClient, PodExecutor, Success
 from zktui.core.kube.objects import Pod, PodSpec
+from zktui.core.zookeeper.processes import PROCESSES_COMMAND
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import gather_by_key
@@ -27,9 +29,12 @@ LIVENESS_CODES = (COUNTS_FOLLOWERS_CODE, NEEDS_QUORUM_CODE, LOSES_REPLY_CODE)
 CHANGED_PROBE_NOTE = "This rollout changes the probe, but each member keeps the old one until its pod is replaced"
 
 
-async def check_liveness(executor: PodExecutor | None, ensemble: Ensemble, pods: Sequence[Pod]) -> list[Finding]:
-    """Return the worst fault of each running pod's probe, without duplicates. This takes one round of commands."""
-    probes = await asyncio.gather(*(_read_probe(executor, ensemble, pod) for pod in pods))
+async def check_liveness(
+    executor: PodExecutor | None, ensemble: Ensemble, pods: Sequence[Pod], four_letter: FourLetterClient | None = None
+) -> list[Finding]:
+    """Return the worst fault of each running pod's probe, without duplicates. This takes two rounds of commands."""
+    servers = (_Server(executor, four_letter, ensemble, pod) for pod in pods)
+    probes = await asyncio.gather(*(server.read_probe() for server in servers))
     warnings = (_find_warning(ensemble, probe, "the liveness probe") for probe in probes)
     return _keep_first_of_each_code(filter(None, warnings))
 
@@ -41,15 +46,20 @@ async def check_liveness_change(
     unchanged: Sequence[Pod],
     changed: Sequence[Pod],
     new_command: Sequence[str],
+    four_letter: FourLetterClient,
 ) -> list[Finding]:
     """Return the warnings for a rollout that gives the `changed` pods another probe.
 
     Their scripts say nothing about the new probe, because the new pods can have another image or other volumes.
     """
     lasting, ending = await asyncio.gather(
-        check_liveness(executor, ensemble, unchanged), check_liveness(executor, ensemble, changed)
+        check_liveness(executor, ensemble, unchanged, four_letter),
+        check_liveness(executor, ensemble, changed, four_letter),
     )
-    if new := _find_warning(ensemble, classify_command(new_command, {}), "the new liveness probe"):
+    new_probe = classify_command(new_command, {})
+    if changed:
+        new_probe = await _Server(executor, four_letter, ensemble, changed[0]).excuse_echo(new_probe)
+    if new := _find_warning(ensemble, new_probe, "the new liveness probe"):
         lasting.append(new)
 
     note = CHANGED_PROBE_NOTE
@@ -71,21 +81,48 @@ def _keep_first_of_each_code(warnings: Iterable[Finding]) -> list[Finding]:
     return list(by_code.values())
 
 
-async def _read_probe(executor: PodExecutor | None, ensemble: Ensemble, pod: Pod) -> ProbeBehavior:
-    container = ensemble.get_owner_group(pod).container
-    command = find_liveness_command(pod.spec, container) or ()
-    if executor is None:
-        return classify_command(command, {})
+class _Server:
+    """Reads what the rating of one member's probe depends on."""
 
-    searches = {
-        path: executor.run(pod.key, container, build_search_command(path), timeout=EXEC_TIMEOUT)
-        for path in list_scripts(command)
-    }
-    scripts: dict[str, str] = {}
-    for path, reply in (await gather_by_key(searches)).items():
+    def __init__(
+        self, executor: PodExecutor | None, four_letter: FourLetterClient | None, ensemble: Ensemble, pod: Pod
+    ) -> None:
+        self._executor = executor
+        self._four_letter = four_letter
+        self._ensemble = ensemble
+        self._pod = pod
+        self._container = pod.spec.get_container(ensemble.get_owner_group(pod).container)
+
+    async def read_probe(self) -> ProbeBehavior:
+        command = self._container.liveness_command
+        searches = await gather_by_key({path: self._run(build_search_command(path)) for path in list_scripts(command)})
+        scripts = {path: matches for path, matches in searches.items() if matches is not None}
+        return await self.excuse_echo(classify_command(command, scripts))
+
+    async def excuse_echo(self, probe: ProbeBehavior) -> ProbeBehavior:
+        """Return the probe without `uses_echo` if the server uses Netty, with which no reply is lost."""
+        if not probe.uses_echo:
+            return probe
+        processes, zoo_cfg, conf = await asyncio.gather(
+            self._run(PROCESSES_COMMAND), self._run(PRINT_SETTINGS_COMMAND), self._read_conf()
+        )
+        if uses_netty(self._container, processes=processes, zoo_cfg=zoo_cfg, conf=conf):
+            return replace(probe, uses_echo=False)
+        return probe
+
+    async def _read_conf(self) -> str | None:
+        if self._four_letter is None:
+            return None
+        reply = await self._four_letter.send_command(self._ensemble, self._pod, "conf")
+        return reply.value if isinstance(reply, Success) else None
+
+    async def _run(self, command: Sequence[str]) -> str | None:
+        if self._executor is None:
+            return None
+        reply = await self._executor.run(self._pod.key, self._container.name, command, timeout=EXEC_TIMEOUT)
         if isinstance(reply, Success) and reply.value.exit_code == 0:
-            scripts[path] = reply.value.stdout
-    return classify_command(command, scripts)
+            return reply.value.stdout
+        return None
 
 
 def _find_warning(ensemble: Ensemble, probe: ProbeBehavior, label: str) -> Finding | None:

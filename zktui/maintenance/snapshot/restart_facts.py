@@ -18,7 +18,15 @@ from zktui.core.health.measure import measure_health
 from zktui.core.health.model import Health
 from zktui.core.inspection.exec_batch import BatchingExecutor
 from zktui.core.inspection.member_storage import find_data_size, find_shortage
-from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
+from zktui.core.interfaces import (
+    Clock,
+    DynamicClient,
+    FourLetterClient,
+    KubeClient,
+    LogSource,
+    MemberClient,
+    PodExecutor,
+)
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.peer_paths import PathResults
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, MemberStorage, Reports, ServerMode
@@ -173,7 +181,9 @@ async def _inspect_containers(
     pods = snapshot.get_member_pods(ensemble)
     timestamp = clients.clock.timestamp()
     findings, changed_config_maps = await asyncio.gather(
-        check_containers(executor, clients.logs, ensemble, pods, snapshot.reports, timestamp, acknowledged),
+        check_containers(
+            executor, clients.logs, ensemble, pods, snapshot.reports, timestamp, acknowledged, clients.members
+        ),
         read_changed_config_maps(executor, ensemble, pods, snapshot.reports),
     )
     return RestartFacts(findings=findings, changed_config_maps=changed_config_maps)
@@ -199,9 +209,10 @@ async def check_containers(
     reports: Reports,
     timestamp: float,
     acknowledged: Collection[str] = (),
+    four_letter: FourLetterClient | None = None,
 ) -> tuple[Finding, ...]:
     """Return the findings about certificates, JAAS files and probes, which are not read again while members move."""
-    files = check_server_files(executor, ensemble, [pod for pod in pods if can_inspect(reports, pod)])
+    files = check_server_files(executor, ensemble, [pod for pod in pods if can_inspect(reports, pod)], four_letter)
     if executor is None:
         return tuple(await files)
     certificates = check_certificates(executor, logs, ensemble, pods, timestamp, acknowledged)

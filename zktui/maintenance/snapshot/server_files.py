@@ -7,8 +7,8 @@ import re
 from collections.abc import Sequence
 from pathlib import PurePosixPath
 
-from zktui.core.interfaces import PodExecutor, Success
-from zktui.core.kube.objects import Container, Pod
+from zktui.core.interfaces import FourLetterClient, PodExecutor, Success
+from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.certificates import compute_load_deadline
@@ -22,12 +22,14 @@ JAAS_CODE = "jaas-changed"
 _JAAS_PATTERN = r"-Djava\.security\.auth\.login\.config==?(/[^ ]+)"
 
 
-async def check_server_files(executor: PodExecutor | None, ensemble: Ensemble, pods: Sequence[Pod]) -> list[Finding]:
+async def check_server_files(
+    executor: PodExecutor | None, ensemble: Ensemble, pods: Sequence[Pod], four_letter: FourLetterClient | None = None
+) -> list[Finding]:
     """Return the warnings about these running pods. This takes two rounds of commands, and never raises."""
     servers = [_ServerFiles(executor, pod, ensemble.get_owner_group(pod).container) for pod in pods]
     newer, probe_findings = await asyncio.gather(
         asyncio.gather(*(server.find_newer_jaas_file() for server in servers)),
-        check_liveness(executor, ensemble, pods),
+        check_liveness(executor, ensemble, pods, four_letter),
     )
 
     name = f"{ensemble.namespace}/{ensemble.name}"
@@ -55,8 +57,7 @@ class _ServerFiles:
     def __init__(self, executor: PodExecutor | None, pod: Pod, container: str) -> None:
         self._executor = executor
         self._pod = pod
-        containers = (*pod.spec.containers, *pod.spec.sidecars)
-        self._spec = next((spec for spec in containers if spec.name == container), Container(container))
+        self._spec = pod.spec.get_container(container)
 
     async def find_newer_jaas_file(self) -> str:
         arguments = await self._run("sh", "-c", GREP_ARGUMENTS_SCRIPT, "zktui", _JAAS_PATTERN)

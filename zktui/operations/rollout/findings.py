@@ -76,6 +76,7 @@ async def _review_probe_change(
         unchanged=[pod for pod in running if pod.uid not in changed],
         changed=[pod for pod in running if pod.uid in changed],
         new_command=new_command,
+        four_letter=clients.members,
     )
 
 

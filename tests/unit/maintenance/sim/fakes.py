@@ -332,6 +332,9 @@ class FakeMemberClient:
         self.expired[leader] += count
         self.ephemerals -= count
 
+    async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
+        return Rejection(403, "Forbidden", f"{command} is not enabled", 0.0)
+
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()
 

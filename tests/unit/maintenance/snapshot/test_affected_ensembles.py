@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tests.unit.core.builders import make_pod, make_report, make_statefulset
 from tests.unit.core.discovery.builders import ZOO_PODS, make_config, make_deployment_pod
-from zktui.clients.zookeeper.status.multi_owner import MultiOwnerClient, ServerClient
+from zktui.clients.zookeeper.status.multi_owner import MultiOwnerClient
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import KubeClient, MemberClient, NoResponse, Reply, Success
 from zktui.core.kube.objects import Pod, StatefulSet
@@ -121,12 +121,12 @@ async def test_displayed_ensembles_come_first() -> None:
 async def test_owner_groups_are_queried_separately_and_merged() -> None:
     (zoo,) = await find_ensembles_for_pods(ZOO_PODS)
     servers = FakeServers(ZOO_PODS, {pod.name: ZOO_CONFIG for pod in ZOO_PODS[:2]})
-    reply = await MultiOwnerClient(cast(ServerClient, servers)).read_config(zoo, ZOO_PODS)
+    reply = await MultiOwnerClient(cast(MemberClient, servers)).read_config(zoo, ZOO_PODS)
     assert isinstance(reply, Success)
     assert servers.queried == [(pod.name,) for pod in ZOO_PODS]
     assert [server.host for server in reply.value.servers] == ["zoo1", "zoo2", "zoo3"]
     unresponsive = FakeServers(ZOO_PODS)
-    assert isinstance(await MultiOwnerClient(cast(ServerClient, unresponsive)).read_config(zoo, ZOO_PODS), NoResponse)
+    assert isinstance(await MultiOwnerClient(cast(MemberClient, unresponsive)).read_config(zoo, ZOO_PODS), NoResponse)
 
 
 async def find_ensembles_for_pods(pods: Sequence[Pod]) -> tuple[Ensemble, ...]:

@@ -333,6 +333,9 @@ class _FakeMemberClient:
             MemberDetail(ephemerals=12, expired_sessions=self.sim.expired.get(pod.uid, 0)) if is_up else MemberDetail()
         )
 
+    async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
+        return Rejection(403, "Forbidden", f"{command} is not enabled", 0.0)
+
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()
 

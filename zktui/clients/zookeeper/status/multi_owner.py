@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from zktui.core.discovery.merge_groups import OwnerGroup, merge_configs
-from zktui.core.interfaces import FourLetterClient, MemberClient, Reply, Success
+from zktui.core.interfaces import MemberClient, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.leader_inference import infer_leader
 from zktui.core.zookeeper.metrics import ClientConnection, ServerMetrics
@@ -27,10 +27,6 @@ if TYPE_CHECKING:
     from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
 
 
-class ServerClient(MemberClient, FourLetterClient, Protocol):
-    """All the queries that can be sent to a server."""
-
-
 @dataclass
 class _EnsembleState:
     """An ensemble's last configuration and reports.
@@ -46,7 +42,7 @@ class _EnsembleState:
 class MultiOwnerClient:
     """A `MemberClient` for whole ensembles, which wraps a client that handles one owner group at a time."""
 
-    def __init__(self, members: ServerClient) -> None:
+    def __init__(self, members: MemberClient) -> None:
         self._members = members
         self._states: dict[EnsembleKey, _EnsembleState] = {}
 

@@ -161,6 +161,7 @@ async def collect_inventory(
             pods=pods,
             reports=reports,
             timestamp=clients.clock.timestamp(),
+            four_letter=clients.four_letter,
         ),
         read_changed_config_maps(inspector.reads, ensemble, pods, reports),
         read_data_size(clients.members, ensemble, pods, reports),

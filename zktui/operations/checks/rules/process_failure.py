@@ -12,6 +12,7 @@ import shlex
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from zktui.core.advice import command_hints
+from zktui.core.inspection.netty import uses_netty
 from zktui.core.inspection.probes import (
     SERVING_ARGUMENT,
     ProbeTarget,
@@ -323,6 +324,8 @@ def _check_echo_probes(inventory: Inventory, fields_to_fix: Sequence[str]) -> Ch
     def evaluate(pod: Pod, _: Unstructured) -> CheckEvidence:
         probes = {probe_field: _get_probe(inventory, pod, probe_field) for probe_field in PROBE_FIELDS}
         with_echo = [probe_field for probe_field, probe in probes.items() if probe.uses_echo]
+        if with_echo and _uses_netty(inventory, pod):
+            return CheckEvidence(pod.name, CheckResult.PASS, "the server uses Netty, with which echo loses no reply")
         if with_echo:
             return CheckEvidence(
                 pod.name, CheckResult.WARN, f"echo piped to nc can lose the reply in {', '.join(with_echo)}"
@@ -344,6 +347,17 @@ def _check_echo_probes(inventory: Inventory, fields_to_fix: Sequence[str]) -> Ch
         ),
         fix_commands=_build_printf_commands(inventory, fields_to_fix),
         manual_command=_build_show_probe_command(inventory),
+    )
+
+
+def _uses_netty(inventory: Inventory, pod: Pod) -> bool:
+    inspection = inventory.get_inspection(pod.name)
+    conf = inventory.word_replies.get((pod.name, "conf"))
+    return uses_netty(
+        pod.spec.get_container(inventory.ensemble.get_owner_group(pod).container),
+        processes=inspection.get_output("processes").value,
+        zoo_cfg=inspection.get_output("config").value,
+        conf=conf.value if conf is not None else None,
     )
 
 
@@ -371,7 +385,7 @@ def _build_printf_commands(inventory: Inventory, fields: Sequence[str]) -> tuple
                 for probe_field in fields
                 if _get_probe(inventory, pod, probe_field).uses_echo
             }
-            if probe_patch:
+            if probe_patch and not _uses_netty(inventory, pod):
                 commands.append(build_template_patch_command(group, _to_pod_spec_patch(group, probe_patch)))
                 break
     return tuple(commands)
