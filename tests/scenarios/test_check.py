@@ -142,10 +142,19 @@ def test_service_without_publish_not_ready_is_reported_with_working_patch(
     try:
         # Here Ready means serving, and a member that has no DNS record until then may never form a quorum.
         checks = run_checks(cluster, code=1)
-        expected = {"discovery.publish-not-ready": "warn", "process-failure.readiness": "fail"}
+        expected = {
+            "discovery.publish-not-ready": "warn",
+            "process-failure.readiness": "fail",
+            "maintenance.start": "fail",
+        }
         assert find_not_passing(checks) == {**baseline, **expected}
         # The suggested patch fixes the problem when it is run verbatim.
         (line,) = checks["discovery.publish-not-ready"]["patch"]
+        for arguments in (("maintain", "--ensemble-nodes"), ("rollout", "restart"), ("drill", "process", "zk-0")):
+            refusal = cluster.zktui(*arguments, "--yes")
+            assert refusal.code != 0, refusal
+            assert "--acknowledge unready-address" in refusal.stdout + refusal.stderr, refusal
+            assert line in refusal.stdout + refusal.stderr, refusal
         command, *args = shlex.split(line)
         assert command == "kubectl"
         if find_kubectl() is not None:

@@ -24,6 +24,7 @@ from zktui.core.kube.objects import (
     Taint,
     VolumeClaim,
 )
+from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.metrics import ClientConnection, ServerMetrics
 from zktui.core.zookeeper.types import (
     DataDirs,
@@ -66,6 +67,9 @@ class FakeMembers:
 
     async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
         return Rejection(403, "Forbidden", f"{command} is not enabled", 0.0)
+
+    async def search_script(self, ensemble: Ensemble, pod: Pod, path: str) -> Reply[str]:
+        return Rejection(404, "NotFound", f"{path} is not a file", 0.0)
 
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()
@@ -144,6 +148,9 @@ class FakeCluster:
 
     async def object_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
         return self._succeed(True)
+
+    async def get_service(self, namespace: str, name: str) -> Reply[Unstructured]:
+        return self._succeed({"spec": {"publishNotReadyAddresses": True}})
 
     async def cordon(
         self, node: Node, unschedulable: bool, annotations: Mapping[str, str | None] | None = None

@@ -9,9 +9,10 @@ suggests commands has no access to it.
 
 from __future__ import annotations
 
+import json
 import os
 import shlex
-from collections.abc import Generator
+from collections.abc import Generator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -107,6 +108,11 @@ def get_cluster_context() -> ClusterContext | None:
 def format_kubectl(*args: str, namespace: str = "") -> str:
     """Return a kubectl command for the connected cluster."""
     return get_connection_flags().format_kubectl(*args, namespace=namespace)
+
+
+def format_patch(namespace: str, kind: str, names: Sequence[str], change: Mapping[str, object]) -> str:
+    """Return the kubectl command that applies this patch to the objects."""
+    return format_kubectl("patch", kind, *names, "-p", json.dumps(change, separators=(",", ":")), namespace=namespace)
 
 
 def format_zktui(*args: str, namespace: str = "") -> str:

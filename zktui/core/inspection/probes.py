@@ -14,8 +14,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec import Struct
 
 from zktui.core.discovery.cmdline import Program, iter_programs, to_word_set
+from zktui.core.interfaces import PodExecutor, Rejection, Reply, Success
+from zktui.core.kube.objects import PodKey
 
 MAX_SCRIPTS = 3
+SEARCH_TIMEOUT = 5.0
 SERVING_ARGUMENT = "serving"
 """The argument that makes the script in zktui's manifest test for serving instead of any reply."""
 
@@ -114,6 +117,11 @@ def classify_command(argv: Sequence[str], scripts: Mapping[str, str]) -> ProbeBe
     )
 
 
+def classify_http_path(path: str) -> ProbeTarget:
+    # The responses to AdminServer's other commands on a server that is not serving differ between versions.
+    return ProbeTarget.ALIVE if path.rstrip("/").endswith("/ruok") else ProbeTarget.UNKNOWN
+
+
 def list_scripts(argv: Sequence[str]) -> list[str]:
     """Return the scripts that a probe may run, by path or by name on the PATH. Its data files are left out."""
     paths = dict.fromkeys(program.path for program in _iter_candidates(argv) if _may_be_script(program))
@@ -124,6 +132,16 @@ def build_search_command(path: str) -> tuple[str, ...]:
     """Return a command that prints only what `classify_command` needs from a script, which may hold passwords."""
     patterns = "|".join(pattern.pattern for pattern in _SCRIPT_PATTERNS)
     return ("sh", "-c", _SEARCH_SCRIPT, "zktui", path, f"s/{_COMMENT_PATTERN.pattern}//", patterns)
+
+
+async def search_script(executor: PodExecutor, pod: PodKey, container: str, path: str) -> Reply[str]:
+    """Return the output of `build_search_command`, or a 404 if the container has no such file."""
+    reply = await executor.run(pod, container, build_search_command(path), timeout=SEARCH_TIMEOUT)
+    if not isinstance(reply, Success):
+        return reply
+    if reply.value.exit_code != 0:
+        return Rejection(404, "NotFound", f"{path} is not a file", reply.at)
+    return Success(reply.value.stdout, reply.at)
 
 
 def accepts_serving_argument(script: str) -> bool:

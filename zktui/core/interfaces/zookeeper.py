@@ -127,6 +127,10 @@ class MemberClient(FourLetterClient, Protocol):
         """Inspect the data directories in the server's container, with one exec. Never raises."""
         ...
 
+    async def search_script(self, ensemble: Ensemble, pod: Pod, path: str) -> Reply[str]:
+        """Return what `core.inspection.probes` needs from a script in the server's container, with one exec."""
+        ...
+
     async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
         """Try the paths from the server's container to other voters, with at most two execs. Never raises.
 

@@ -174,6 +174,9 @@ class Container(Struct, frozen=True):
     liveness_command: tuple[str, ...] = ()
     required_objects: tuple[RequiredObject, ...] = ()
     """The sources of its environment."""
+    readiness_command: tuple[str, ...] = ()
+    readiness_path: str | None = None
+    """The path that the readiness probe requests, if it uses HTTP."""
 
 
 class PodSpec(Struct, frozen=True):

@@ -3,9 +3,47 @@
 from __future__ import annotations
 
 import ipaddress
+from collections.abc import Collection
 from functools import lru_cache
+from typing import NamedTuple
 
 from zktui.core.kube.objects import Pod
+
+
+class DnsRoute(NamedTuple):
+    """The Service, and possibly the pod, to which a host name refers within its namespace."""
+
+    service: str
+    hostname: str = ""
+    """The pod's host name, which requires a headless Service, or "" if the name refers to the Service itself."""
+
+
+def parse_dns_route(host: str, namespace: str, services: Collection[str]) -> DnsRoute | None:
+    """Return the route of a host name, or None for an IP address or a name outside this namespace's Services.
+
+    `services` are the names that are known to be Services, and so tell `HOSTNAME.SERVICE` from an external name.
+    """
+    if is_ip_address(host):
+        return None
+
+    # Reduce [HOSTNAME.]SERVICE[.NAMESPACE[.svc[.DOMAIN]]] to the labels before the namespace.
+    labels = host.rstrip(".").lower().split(".")
+    if "svc" in labels[2:4]:
+        labels = labels[: labels.index("svc", 2)]
+        if labels.pop() != namespace:
+            return None
+    elif len(labels) > 1 and labels[-1] == namespace:
+        labels.pop()
+    elif len(labels) == 2 and labels[1] not in services:
+        return None
+
+    match labels:
+        case [service]:
+            return DnsRoute(service)
+        case [hostname, service]:
+            return DnsRoute(service, hostname)
+        case _:
+            return None
 
 
 def host_matches_pod(host: str, pod: Pod) -> bool:

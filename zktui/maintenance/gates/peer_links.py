@@ -13,8 +13,8 @@ from zktui.core.zookeeper.quorum_verifier import is_quorum
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, ServerMode
 from zktui.maintenance.gates.quorum_rule import list_remaining_members
 from zktui.maintenance.model.plan import Finding, FindingLevel
+from zktui.maintenance.snapshot.addresses import is_service_missing
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.dependencies import is_service_missing
 from zktui.maintenance.snapshot.paths import has_new_address, list_paths
 from zktui.util.structs import replace
 from zktui.util.text import format_count, join_names

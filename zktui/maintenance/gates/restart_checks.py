@@ -22,6 +22,7 @@ from zktui.maintenance.gates.replacement import (
     list_admissions,
 )
 from zktui.maintenance.gates.unchecked import find_timeout_warning, find_unchecked_note
+from zktui.maintenance.gates.unready_address import UNREADY_ADDRESS_CODE, find_address_stop, judge_addresses
 from zktui.maintenance.model.errors import UnacknowledgedFindingError
 from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus, format_acknowledgment
 from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
@@ -36,7 +37,14 @@ from zktui.util.text import join_names
 
 MISSING_DEPENDENCY_CODE = "missing-dependency"
 RESTART_CODES = frozenset(
-    {DATA_DIFFERS, DISK_SPACE_CODE, PEER_CONNECTIONS_CODE, MISSING_DEPENDENCY_CODE, POD_REJECTED_CODE}
+    {
+        DATA_DIFFERS,
+        DISK_SPACE_CODE,
+        PEER_CONNECTIONS_CODE,
+        MISSING_DEPENDENCY_CODE,
+        UNREADY_ADDRESS_CODE,
+        POD_REJECTED_CODE,
+    }
 )
 """The stops of a review about restarts. All but the last also close the quorum gate if they arise later."""
 DATA_LOSS_COST = "A restart loses data that no other voter has"
@@ -70,7 +78,7 @@ def check_restart_facts(
         find_admission_warning(ensemble, admissions),
         find_config_map_warning(ensemble, facts, pods, restart),
         find_timeout_warning(snapshot, ensemble),
-        find_unchecked_note(snapshot, ensemble, needed, admissions),
+        find_unchecked_note(snapshot, ensemble, needed, admissions, judge_addresses(snapshot, ensemble, up, restart)),
     )
     own_stops = (replace(_to_acknowledge(stop, acknowledged), ensemble=ensemble.key) for stop in stops)
     health_warnings = list_health_warnings(snapshot, ensemble, facts.health.get(ensemble.key, UNMEASURED), up)
@@ -115,6 +123,7 @@ def _iter_stops(
         find_disk_stop(snapshot, ensemble),
         _find_first_link_stop(snapshot, ensemble, pods, up),
         _describe_missing(FindingLevel.STOP, ensemble, missing),
+        find_address_stop(snapshot, ensemble, judge_addresses(snapshot, ensemble, up, restart)),
     )
     return filter(None, stops)
 

@@ -9,6 +9,7 @@ from zktui.core.inspection.member_storage import NO_EXEC_REASON
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.peer_paths import PathStatus
 from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.gates.unready_address import Verdicts
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.admission import Admission, AdmissionStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency, Observation
@@ -31,7 +32,11 @@ def find_timeout_warning(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Findi
 
 
 def find_unchecked_note(
-    snapshot: ClusterSnapshot, ensemble: Ensemble, needed: Sequence[Dependency], admissions: Sequence[Admission]
+    snapshot: ClusterSnapshot,
+    ensemble: Ensemble,
+    needed: Sequence[Dependency],
+    admissions: Sequence[Admission],
+    addresses: Verdicts,
 ) -> Finding | None:
     """Return one line on everything else that could not be checked."""
     denied: list[str] = []
@@ -58,10 +63,41 @@ def find_unchecked_note(
         elif admission.status is AdmissionStatus.UNKNOWN:
             failed.append(clause)
 
+    clause = "that a restarted member gets an address before it is Ready"
+    permissions, causes = _list_address_gaps(snapshot, addresses)
+    if permissions:
+        denied.append(f"{clause} (needs {join_names(sorted(permissions))})")
+    elif causes:
+        failed.append(f"{clause} ({join_names(sorted(causes))})")
+
     if not denied and not failed:
         return None
     subject = f" for {ensemble.namespace}/{ensemble.name}" if failed else ""  # Equal notes are shown once.
     return Finding(FindingLevel.INFO, f"Not checked{subject}: {'; '.join((*denied, *failed))}", code=UNINSPECTED_CODE)
+
+
+def _list_address_gaps(snapshot: ClusterSnapshot, addresses: Verdicts) -> tuple[set[str], set[str]]:
+    """Return the missing permissions, and the other causes, that leave open whether a member would rejoin."""
+    permissions: set[str] = set()
+    causes: set[str] = set()
+    for pod, verdict in addresses:
+        for name in verdict.services:
+            service = snapshot.services[pod.namespace, name]
+            if service.denied:
+                permissions.add("get services")
+            elif service.has_failed:
+                causes.add(f"Service {name} could not be read")
+        if not verdict.is_probe_unknown:
+            continue
+
+        scripts = [script for (uid, _), script in snapshot.probe_scripts.items() if uid == pod.uid]
+        if any(script.denied for script in scripts):
+            permissions.add("pods/exec")
+        elif any(script.has_failed for script in scripts):
+            causes.add("the readiness probe's script could not be read")
+        else:
+            causes.add("it is unknown whether the readiness probe needs quorum")
+    return permissions, causes
 
 
 def _describe_failed_tests(snapshot: ClusterSnapshot, ensemble: Ensemble, *, timed_out: bool) -> Iterator[str]:

@@ -25,6 +25,7 @@ from zktui.core.kube.objects import (
     VolumeClaim,
 )
 from zktui.core.kube.required_objects import RequiredObject
+from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.data_comparison import DataComparison
 from zktui.core.zookeeper.peer_paths import PathResults
 from zktui.core.zookeeper.quorum import QuorumStatus, assemble_members, evaluate_quorum, find_blocking_leader
@@ -104,6 +105,10 @@ async def gather_by_key(reads: Mapping[K, Awaitable[T]]) -> dict[K, T]:
 Pods = tuple[Pod, ...]
 Dependency = tuple[str, RequiredObject]
 """A namespace, and an object in it."""
+ServiceKey = tuple[str, str]
+"""A namespace, and the name of a Service in it."""
+ScriptKey = tuple[str, str]
+"""A pod's UID, and the path of a script in its server's container."""
 PodQuery = tuple[str, Selector]
 """A namespace and a label selector. An empty namespace means all namespaces."""
 
@@ -154,6 +159,10 @@ class ClusterSnapshot(Struct, frozen=True):
     """The latest result of each election path that was tried."""
     dependencies: Mapping[Dependency, Observation[bool]] = {}
     """Whether each object exists that a member needs to start, as of its latest read."""
+    services: Mapping[ServiceKey, Observation[Unstructured]] = {}
+    """The Services through which the members find each other, as of their latest read."""
+    probe_scripts: Mapping[ScriptKey, Observation[str]] = {}
+    """The scripts of readiness probes. Read only for a member that a Service may hide until it is Ready."""
     target_nodes: Mapping[str, Observation[Node]] = {}
     """The nodes under maintenance, by name."""
     node_lease: Observation[Lease] = Observation()

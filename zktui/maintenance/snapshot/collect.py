@@ -52,8 +52,8 @@ from zktui.maintenance.snapshot.member_queries import (
 from zktui.maintenance.snapshot.paths import list_due_in_scope, try_paths
 from zktui.maintenance.snapshot.permissions import read_permissions
 from zktui.maintenance.snapshot.placement import may_preempt
-from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE, RestartFacts, refresh_storage
 from zktui.maintenance.snapshot.revisions import read_revisions
+from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE, RestartFacts, refresh_addresses, refresh_storage
 from zktui.maintenance.snapshot.scope import CheckScope, SnapshotScope
 from zktui.util.structs import replace
 
@@ -164,11 +164,14 @@ async def _refresh_facts(
     else:
         storage_max_age = scope.storage_max_age
         dependency_max_age = min(storage_max_age, STORAGE_MAX_AGE)
-    storage, dependencies = await asyncio.gather(
+    storage, dependencies, addresses = await asyncio.gather(
         refresh_storage(members, clock, known, scope.ensembles, storage_max_age),
         refresh_dependencies(cluster, clock, known, scope.ensembles, dependency_max_age),
+        refresh_addresses(
+            cluster, members, clock, known, scope.ensembles, dependency_max_age, script_retry_age=storage_max_age
+        ),
     )
-    return RestartFacts(storage, known.paths, dependencies)
+    return replace(addresses, storage=storage, paths=known.paths, dependencies=dependencies)
 
 
 def _find_delaying_members(snapshot: ClusterSnapshot, now: float) -> dict[str, MemberReport]:

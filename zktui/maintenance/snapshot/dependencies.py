@@ -1,11 +1,13 @@
-"""Finds out whether the ConfigMaps, Secrets and headless Services that members need exist. Only metadata is read."""
+"""Finds out whether the ConfigMaps and Secrets that members need exist. Only metadata is read."""
 
 from __future__ import annotations
 
 import enum
-from collections.abc import Awaitable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
+from typing import TypeVar
 
-from zktui.core.interfaces import Clock, DynamicClient, KubeClient, Success
+from zktui.core.interfaces import Clock, DynamicClient, KubeClient, Reply, Success
 from zktui.core.kube.api_resources import EVENTS
 from zktui.core.kube.events import decode_event
 from zktui.core.kube.objects import Pod
@@ -16,7 +18,8 @@ from zktui.util.structs import replace
 
 EVENT_MAX_AGE = 600.0
 """The seconds for which a FailedMount Event counts. A kubelet repeats one at least every five minutes."""
-_SERVICE_KIND = "Service"
+
+T = TypeVar("T")
 
 
 class Restart(enum.Enum):
@@ -54,16 +57,6 @@ def list_dependencies(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, r
     return [(pod.namespace, required_object) for required_object in required]
 
 
-def is_service_missing(snapshot: ClusterSnapshot, pod: Pod) -> bool:
-    """Return whether the API server answered that the pod's headless Service does not exist."""
-    exists = snapshot.dependencies.get(_get_service(pod))
-    return exists is not None and exists.value is False
-
-
-def _get_service(pod: Pod) -> Dependency:
-    return pod.namespace, RequiredObject(_SERVICE_KIND, pod.subdomain)
-
-
 async def refresh_dependencies(
     cluster: KubeClient, clock: Clock, snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble], max_age: float
 ) -> dict[Dependency, Observation[bool]]:
@@ -81,12 +74,10 @@ async def refresh_dependencies(
 
 
 def _list_all_dependencies(snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble]) -> list[Dependency]:
-    """Return the distinct objects that any member needs for any kind of restart, or for its DNS name."""
+    """Return the distinct objects that any member needs for any kind of restart."""
     needed: list[Dependency] = []
     for ensemble in ensembles:
         for pod in snapshot.get_member_pods(ensemble):
-            if pod.subdomain:
-                needed.append(_get_service(pod))
             for restart in Restart:
                 needed += list_dependencies(snapshot, ensemble, pod, restart)
     return list(dict.fromkeys(needed))
@@ -95,8 +86,19 @@ def _list_all_dependencies(snapshot: ClusterSnapshot, ensembles: Iterable[Ensemb
 async def _read(
     cluster: KubeClient, namespace: str, required: RequiredObject, earlier: Observation[bool] | None
 ) -> Observation[bool]:
+    request = partial(cluster.object_exists, namespace, required.kind, "v1", required.name)
+    return await read_if_allowed(cluster, namespace, required, request, earlier)
+
+
+async def read_if_allowed(
+    cluster: KubeClient,
+    namespace: str,
+    required: RequiredObject,
+    request: Callable[[], Awaitable[Reply[T]]],
+    earlier: Observation[T] | None,
+) -> Observation[T]:
     """Ask only with permission, because a denied read of a Secret raises alarms. A failure keeps the earlier answer."""
-    if earlier is None or earlier.value is None:
+    if earlier is None or earlier.has_failed:
         resource = f"{required.kind.lower()}s"
         access = await observe(cluster.check_access("get", resource, namespace, name=required.name), str(required))
         if not access.value:
@@ -104,10 +106,10 @@ async def _read(
                 access.at, value=None, reason=access.reason, denied=access.value is False or access.denied
             )
 
-    exists = await observe(cluster.object_exists(namespace, required.kind, "v1", required.name), str(required))
-    if earlier is not None and exists.value is None and not exists.denied:
-        return replace(earlier, at=exists.at)
-    return exists
+    latest = await observe(request(), str(required))
+    if earlier is not None and latest.has_failed and not latest.denied:
+        return replace(earlier, at=latest.at)
+    return latest
 
 
 async def find_failed_mounts(
@@ -117,8 +119,7 @@ async def find_failed_mounts(
     if objects is None:
         return frozenset()
 
-    unknown = (dependency for dependency, exists in snapshot.dependencies.items() if exists.value is None)
-    unread = [(namespace, required) for namespace, required in unknown if required.kind != _SERVICE_KIND]
+    unread = [dependency for dependency, exists in snapshot.dependencies.items() if exists.value is None]
     namespaces = dict.fromkeys(namespace for namespace, _ in unread)
     reads = {namespace: objects.list(EVENTS, namespace, fields="reason=FailedMount") for namespace in namespaces}
     replies = await gather_by_key(reads)

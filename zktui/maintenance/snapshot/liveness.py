@@ -9,9 +9,9 @@ from zktui.core.inspection.netty import PRINT_SETTINGS_COMMAND, uses_netty
 from zktui.core.inspection.probes import (
     ProbeBehavior,
     ProbeTarget,
-    build_search_command,
     classify_command,
     list_scripts,
+    search_script,
 )
 from zktui.core.interfaces import FourLetterClient, PodExecutor, Success
 from zktui.core.kube.objects import Pod, PodSpec
@@ -95,9 +95,17 @@ class _Server:
 
     async def read_probe(self) -> ProbeBehavior:
         command = self._container.liveness_command
-        searches = await gather_by_key({path: self._run(build_search_command(path)) for path in list_scripts(command)})
-        scripts = {path: matches for path, matches in searches.items() if matches is not None}
-        return await self.excuse_echo(classify_command(command, scripts))
+        return await self.excuse_echo(classify_command(command, await self._search_scripts(command)))
+
+    async def _search_scripts(self, command: Sequence[str]) -> dict[str, str]:
+        if self._executor is None:
+            return {}
+        searches = {
+            path: search_script(self._executor, self._pod.key, self._container.name, path)
+            for path in list_scripts(command)
+        }
+        replies = await gather_by_key(searches)
+        return {path: reply.value for path, reply in replies.items() if isinstance(reply, Success)}
 
     async def excuse_echo(self, probe: ProbeBehavior) -> ProbeBehavior:
         """Return the probe without `uses_echo` if the server uses Netty, with which no reply is lost."""

@@ -28,12 +28,21 @@ from zktui.core.interfaces import (
     PodExecutor,
 )
 from zktui.core.kube.objects import Pod
+from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.peer_paths import PathResults
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, MemberStorage, Reports, ServerMode
 from zktui.maintenance.model.plan import Finding
+from zktui.maintenance.snapshot.addresses import refresh_probe_scripts, refresh_services
 from zktui.maintenance.snapshot.admission import NO_CHANGE, Admission, AdmissionStatus, TemplateChange, try_admission
 from zktui.maintenance.snapshot.certificates import check_certificates
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Dependency, Observation, gather_by_key
+from zktui.maintenance.snapshot.cluster_snapshot import (
+    ClusterSnapshot,
+    Dependency,
+    Observation,
+    ScriptKey,
+    ServiceKey,
+    gather_by_key,
+)
 from zktui.maintenance.snapshot.dependencies import find_failed_mounts, refresh_dependencies
 from zktui.maintenance.snapshot.paths import list_due, list_paths, mark_dns_lag, try_paths
 from zktui.maintenance.snapshot.server_files import check_server_files, find_changed_config_maps
@@ -48,11 +57,13 @@ STORAGE_TIMEOUT = 6.0
 
 
 class RestartFacts(Struct, frozen=True):
-    """The facts about one ensemble. `ClusterSnapshot` has the first three fields too, and gates read them again."""
+    """The facts about one ensemble. `ClusterSnapshot` has the first five fields too, and gates read them again."""
 
     storage: Mapping[str, MemberStorage] = {}
     paths: PathResults = {}
     dependencies: Mapping[Dependency, Observation[bool]] = {}
+    services: Mapping[ServiceKey, Observation[Unstructured]] = {}
+    probe_scripts: Mapping[ScriptKey, Observation[str]] = {}
     findings: tuple[Finding, ...] = ()
     """The findings about certificates, JAAS files and probes, from `check_containers`."""
     failed_mounts: frozenset[Dependency] = frozenset()
@@ -65,7 +76,7 @@ class RestartFacts(Struct, frozen=True):
 
     @classmethod
     def from_snapshot(cls, snapshot: ClusterSnapshot) -> RestartFacts:
-        return cls(snapshot.storage, snapshot.paths, snapshot.dependencies)
+        return cls(snapshot.storage, snapshot.paths, snapshot.dependencies, snapshot.services, snapshot.probe_scripts)
 
     def add_to(self, snapshot: ClusterSnapshot) -> ClusterSnapshot:
         comparisons = {key: health.data for key, health in self.health.items() if health.data is not None}
@@ -75,6 +86,8 @@ class RestartFacts(Struct, frozen=True):
             storage={**snapshot.storage, **self.storage},
             paths={**snapshot.paths, **self.paths},
             dependencies={**snapshot.dependencies, **self.dependencies},
+            services={**snapshot.services, **self.services},
+            probe_scripts={**snapshot.probe_scripts, **self.probe_scripts},
         )
 
 
@@ -132,10 +145,11 @@ async def read_restart_facts(
             return known.admissions
         return await _read_admissions(clients, snapshot, ensemble, change) if change is not None else {}
 
-    storage, paths, dependencies, containers, admissions = await asyncio.gather(
+    storage, paths, dependencies, addresses, containers, admissions = await asyncio.gather(
         refresh_storage(clients.members, clients.clock, snapshot, (ensemble,), max_age),
         test_paths(),
         refresh_dependencies(clients.cluster, clients.clock, snapshot, (ensemble,), max_age),
+        refresh_addresses(clients.cluster, clients.members, clients.clock, snapshot, (ensemble,), max_age),
         inspect_containers(),
         read_admissions(),
     )
@@ -144,12 +158,35 @@ async def read_restart_facts(
         storage=storage,
         paths=paths,
         dependencies=dependencies,
+        services=addresses.services,
+        probe_scripts=addresses.probe_scripts,
         findings=containers.findings,
         failed_mounts=failed_mounts,
         changed_config_maps=containers.changed_config_maps,
         admissions=admissions,
         health={ensemble.key: health},
     )
+
+
+async def refresh_addresses(
+    cluster: KubeClient,
+    members: MemberClient,
+    clock: Clock,
+    snapshot: ClusterSnapshot,
+    ensembles: Sequence[Ensemble],
+    max_age: float,
+    *,
+    script_retry_age: float = math.inf,
+) -> RestartFacts:
+    """Return the Services, which are at most `max_age` seconds old, and the probe scripts that they make relevant."""
+    services = await refresh_services(cluster, clock, snapshot, ensembles, max_age)
+    snapshot = replace(snapshot, services=services)
+
+    scripts: dict[ScriptKey, Observation[str]] = {}
+    for ensemble in ensembles:
+        pods = [pod for pod in snapshot.get_member_pods(ensemble) if can_inspect(snapshot.reports, pod)]
+        scripts |= await refresh_probe_scripts(members, clock, snapshot, ensemble, pods, script_retry_age)
+    return RestartFacts(services=services, probe_scripts=scripts)
 
 
 async def _read_admissions(

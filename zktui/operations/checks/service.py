@@ -7,7 +7,9 @@ from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Protocol
 
+from zktui.core.inspection.probes import list_scripts
 from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.snapshot.cluster_snapshot import Observation, ScriptKey
 from zktui.maintenance.snapshot.restart_facts import RestartFacts
 from zktui.operations.checks.inventory.collect import InventoryClients, collect_inventory
 from zktui.operations.checks.inventory.drain_preview import MaintenanceReviewer, preview_drain
@@ -79,10 +81,22 @@ class CheckService:
         return [await asyncio.to_thread(run_checks, inventory, chapters) for inventory in inventories]
 
 
+def _collect_readiness_scripts(inventory: Inventory) -> dict[ScriptKey, Observation[str]]:
+    scripts: dict[ScriptKey, Observation[str]] = {}
+    for pod in inventory.pods:
+        server = pod.spec.get_container(inventory.ensemble.get_owner_group(pod).container)
+        for path in list_scripts(server.readiness_command):
+            script = inventory.get_inspection(pod.name).get_output(f"probe {path}")
+            if script.value is not None:
+                scripts[pod.uid, path] = Observation(value=script.value, reason="")
+    return scripts
+
+
 def _get_restart_facts(inventory: Inventory) -> RestartFacts:
     return RestartFacts(
         inventory.storage,
         inventory.paths,
+        probe_scripts=_collect_readiness_scripts(inventory),
         findings=inventory.container_findings,
         changed_config_maps=inventory.changed_config_maps,
         health={inventory.ensemble.key: inventory.health},

@@ -146,6 +146,7 @@ async def _review_rollout(
         partition=0,
         template=get_mapping(statefulset, "spec", "template"),
         applied=applied,
+        services=[item for item in changed if get_text(item, "kind") == "Service"],
         # The rollout's gate tries the paths again, after the Service was applied.
         repairs=[PEER_CONNECTIONS_CODE] if changes_service else (),
     )

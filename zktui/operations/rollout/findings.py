@@ -6,16 +6,16 @@ from collections.abc import Collection, Sequence
 
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.required_objects import RequiredObject, iter_required_objects
-from zktui.core.kube.unstructured import Unstructured, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_strings, get_text
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.maintenance.gates.restart_checks import check_restart_facts, check_restarts, describe_restart_cost
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.admission import NO_CHANGE, TemplateChange
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.liveness import LIVENESS_CODES, check_liveness_change, find_liveness_command
-from zktui.maintenance.snapshot.restart_facts import InspectionClients, can_inspect, read_restart_facts
+from zktui.maintenance.snapshot.restart_facts import InspectionClients, RestartFacts, can_inspect, read_restart_facts
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot
 from zktui.util.structs import replace
 
@@ -29,12 +29,14 @@ async def review_replacements(
     template: Unstructured | None = None,
     patch: Unstructured | None = None,
     applied: Collection[RequiredObject] = (),
+    services: Sequence[Unstructured] = (),
     repairs: Collection[str] = (),
 ) -> tuple[Finding, ...]:
     """Check the members that the rollout replaces: those at or above `partition` that do not run `revision` yet.
 
     `template` is the pod template that replaces the current one, or else `patch` changes it. `applied` are the objects
-    that come with it. The stops with a code in `repairs` only warn, because the change may remove their cause.
+    that come with it, and `services` are the Services as they will then be. The stops with a code in `repairs` only
+    warn, because the change may remove their cause.
     """
     min_ordinal = snapshot.statefulset.first_ordinal + partition
     pods = [member.pod for member in reversed(snapshot.members)]
@@ -47,9 +49,14 @@ async def review_replacements(
     ensemble = snapshot.ensemble
     if template:
         required = [item for item in iter_required_objects(template) if item not in applied]
-        cluster_snapshot = _assume_required(snapshot, required)
+        cluster_snapshot = _assume_template(snapshot, template, required)
     findings = await _review_restarts(
-        clients, snapshot=cluster_snapshot, ensemble=ensemble, pods=replaced, change=TemplateChange(template, patch)
+        clients,
+        snapshot=cluster_snapshot,
+        ensemble=ensemble,
+        pods=replaced,
+        change=TemplateChange(template, patch),
+        services=services,
     )
     probe_findings = await _review_probe_change(clients, snapshot, replaced, template)
     if probe_findings is not None:
@@ -84,10 +91,15 @@ def _find_new_liveness_command(snapshot: RolloutSnapshot, template: Unstructured
     name = snapshot.ensemble.container
     if not template:
         return find_liveness_command(snapshot.statefulset.template, name)
-    for container in (*get_objects(template, "spec", "containers"), *get_objects(template, "spec", "initContainers")):
-        if get_text(container, "name") == name:
-            return tuple(get_strings(container, "livenessProbe", "exec", "command"))
-    return None
+    container = _find_container(template, name)
+    if container is None:
+        return None
+    return tuple(get_strings(container, "livenessProbe", "exec", "command"))
+
+
+def _find_container(template: Unstructured, name: str) -> Unstructured | None:
+    containers = (*get_objects(template, "spec", "containers"), *get_objects(template, "spec", "initContainers"))
+    return next((container for container in containers if get_text(container, "name") == name), None)
 
 
 def _to_warning(finding: Finding) -> Finding:
@@ -107,6 +119,7 @@ async def _review_restarts(
     ensemble: Ensemble,
     pods: Sequence[Pod],
     change: TemplateChange = NO_CHANGE,
+    services: Sequence[Unstructured] = (),
 ) -> tuple[Finding, ...]:
     inspection = InspectionClients(
         cluster=clients.cluster,
@@ -118,6 +131,7 @@ async def _review_restarts(
         read_only=clients.read_only,
     )
     facts = await read_restart_facts(inspection, snapshot, ensemble, change=change)
+    facts = _assume_services(facts, ensemble.namespace, services)
     facts = replace(facts, changed_config_maps={})  # To apply such a change is what a rollout is for.
     return (
         *check_restarts(facts.add_to(snapshot), ensemble, reversed(pods)),
@@ -125,9 +139,28 @@ async def _review_restarts(
     )
 
 
-def _assume_required(snapshot: RolloutSnapshot, required: Collection[RequiredObject]) -> ClusterSnapshot:
+def _assume_services(facts: RestartFacts, namespace: str, services: Sequence[Unstructured]) -> RestartFacts:
+    assumed = dict(facts.services)
+    for service in services:
+        assumed[namespace, get_text(service, "metadata", "name")] = Observation(value=service, reason="")
+    return replace(facts, services=assumed)
+
+
+def _assume_template(
+    snapshot: RolloutSnapshot, template: Unstructured, required: Collection[RequiredObject]
+) -> ClusterSnapshot:
+    """Give the StatefulSet the parts of the new template that decide whether a member starts and rejoins."""
     current = snapshot.statefulset
     namespace = snapshot.ensemble.namespace
-    changed = replace(current, template=replace(current.template, required_objects=tuple(required)))
+    name = snapshot.ensemble.container
+    readiness = get_mapping(_find_container(template, name), "readinessProbe")
+    server = replace(
+        current.template.get_container(name),
+        readiness_command=tuple(get_strings(readiness, "exec", "command")),
+        readiness_path=get_text(readiness, "httpGet", "path") or None,
+    )
+    containers = tuple(server if item.name == name else item for item in current.template.containers)
+    spec = replace(current.template, containers=containers, required_objects=tuple(required))
+    changed = replace(current, template=spec)
     statefulsets = replace(snapshot.cluster_snapshot.statefulsets[namespace], value=(changed,))
     return replace(snapshot.cluster_snapshot, statefulsets={namespace: statefulsets})

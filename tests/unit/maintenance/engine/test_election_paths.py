@@ -16,6 +16,7 @@ from tests.unit.maintenance.engine.work_helpers import resume_by_id
 from tests.unit.maintenance.plan_helpers import ALL_NODES
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
+from zktui.core.kube.objects import Container
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus
 from zktui.maintenance.model.run import JournalKind, RunStatus
@@ -141,4 +142,20 @@ async def test_timeout_after_a_resume_does_not_clear_a_failure(tmp_path, monkeyp
 
     monkeypatch.setattr(harness.world, "try_path", lambda _: PathResult(PathStatus.OPEN))
     await resume_by_id(harness, engine.run.id)
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+
+
+@pytest.mark.slow
+async def test_service_that_hides_unready_pods_after_the_review_holds_the_member_until_it_is_patched(harness):
+    def hide(_pod):
+        harness.cluster.publishes_unready_addresses = False
+
+    server = Container("zk", "zookeeper:3.9", readiness_command=("zkServer.sh", "status"))
+    harness.world.pod_spec = replace(harness.world.pod_spec, containers=(server,))
+    harness.cluster.on_evict = hide
+    await wait_for_shortage(harness, await start_run(harness, ("node-1",)))
+    assert list_member_evictions(harness) == []
+
+    harness.cluster.on_evict = lambda _: None
+    harness.cluster.publishes_unready_addresses = True
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE

@@ -160,7 +160,7 @@ def test_dns_lag_is_no_finding_but_the_gate_waits_for_it():
     assert gate.status is GateStatus.WAITING
 
 
-HEADLESS_SERVICE = RequiredObject("Service", "zk-hs")
+MISSING_SERVICE = {("default", "zk-hs"): Observation(NOW, absent=True)}
 SCRIPTS, PASSWORD = RequiredObject("ConfigMap", "scripts"), RequiredObject("Secret", "password")
 
 
@@ -177,7 +177,7 @@ def lacking(case, required=SCRIPTS, **outcome):
             "Check the NetworkPolicies",
         ),
         "headless Service is missing": (
-            lacking(failing(NEW_ZK_2, "zk-1 to zk-2 name"), HEADLESS_SERVICE),
+            failing(NEW_ZK_2, "zk-1 to zk-2 name").also_read(services=MISSING_SERVICE),
             "Restore the Service",
         ),
     }

@@ -35,6 +35,7 @@ from zktui.core.kube.objects import (
     Taint,
     VolumeClaim,
 )
+from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
 from zktui.core.zookeeper.quorum import assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import (
@@ -130,6 +131,7 @@ class FakeKubeClient:
     reads: list[str] = field(default_factory=list[str])
     """The reads of other workloads."""
     deleted_objects: set[str] = field(default_factory=set[str])
+    publishes_unready_addresses: bool = True
 
     async def _reply(self, get_value: Callable[[], T]) -> Reply[T]:
         at = self.clock.now()
@@ -215,6 +217,11 @@ class FakeKubeClient:
     async def object_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
         self.reads += [f"{kind} {name}"] if kind in ("ConfigMap", "Secret") else []
         return await self._reply(lambda: name not in self.deleted_objects)
+
+    async def get_service(self, namespace: str, name: str) -> Reply[Unstructured]:
+        if name in self.deleted_objects:
+            return Rejection(404, "NotFound", "not found", self.clock.now())
+        return await self._reply(lambda: {"spec": {"publishNotReadyAddresses": self.publishes_unready_addresses}})
 
     async def cordon(
         self, node: Node, unschedulable: bool, annotations: Mapping[str, str | None] | None = None
@@ -334,6 +341,9 @@ class FakeMemberClient:
 
     async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
         return Rejection(403, "Forbidden", f"{command} is not enabled", 0.0)
+
+    async def search_script(self, ensemble: Ensemble, pod: Pod, path: str) -> Reply[str]:
+        return Rejection(404, "NotFound", f"{path} is not a file", 0.0)
 
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()

@@ -4,19 +4,19 @@ from unittest.mock import AsyncMock
 
 from tests.tables import for_each, row
 from tests.unit.clocks import FakeClock
-from tests.unit.maintenance.cases import DENIED, NOW, OPEN_PATH, THREE, UNREAD, seen, with_paths
-from zktui.core.interfaces import Success
-from zktui.core.kube.required_objects import RequiredObject
+from tests.unit.maintenance.cases import ABSENT, NOW, OPEN_PATH, THREE, UNREAD, with_paths
+from zktui.core.interfaces import Rejection, Success
 from zktui.core.zookeeper.peer_paths import PathResult, PathStatus
 from zktui.maintenance.gates.peer_links import find_link_warning
 from zktui.maintenance.gates.restart_checks import find_restart_gate
+from zktui.maintenance.snapshot.addresses import refresh_services
 from zktui.maintenance.snapshot.cluster_snapshot import Observation
-from zktui.maintenance.snapshot.dependencies import Restart, find_failed_mounts, refresh_dependencies
+from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.maintenance.snapshot.paths import list_paths, try_paths
 
 LEADER = "zk-1"
 MEMBERS = ("zk-0", LEADER, "zk-2")
-SERVICE = "default", RequiredObject("Service", "zk-hs")
+SERVICE = "default", "zk-hs"
 CACHED = with_paths(THREE.members(subdomain="zk-hs", ip="10.0.0.1"))
 LEADER_NODES = (CACHED.get_pod(LEADER).node,)
 RUN_PATHS = list_paths(CACHED.snapshot, CACHED.ensemble, draining=LEADER_NODES)
@@ -103,22 +103,15 @@ async def test_timeout_without_an_earlier_failure_closes_nothing():
 async def test_read_of_the_service(case, may_read, exists, is_closed):
     cluster = AsyncMock()
     cluster.check_access.return_value = Success(may_read, NOW)
-    cluster.object_exists.return_value = Success(exists, NOW)
-    answers = await refresh_dependencies(cluster, FakeClock(NOW), case.snapshot, (case.ensemble,), max_age=0)
-    case = case.also_read(dependencies=answers)
+    cluster.get_service.return_value = Success({}, NOW) if exists else Rejection(404, "NotFound", "not found", NOW)
+    answers = await refresh_services(cluster, FakeClock(NOW), case.snapshot, (case.ensemble,), max_age=0)
+    case = case.also_read(services=answers)
 
-    assert cluster.object_exists.call_count == int(may_read)
+    assert cluster.get_service.called is may_read
     assert (find_gate(case) is not None) is is_closed
     assert (find_link_warning(case.snapshot, case.ensemble) is not None) is is_closed
     assert find_gate(case, "peer-connections") is None
 
 
 def test_gate_names_the_missing_service():
-    assert "Service zk-hs" in find_gate(CACHED.also_read(dependencies={SERVICE: seen(False)})).evidence
-
-
-async def test_unreadable_service_causes_no_search_for_failed_mounts():
-    objects = AsyncMock()
-    case = CACHED.also_read(dependencies={SERVICE: Observation(NOW, **DENIED)})
-    await find_failed_mounts(objects, case.snapshot, case.ensemble)
-    assert not objects.list.called
+    assert "Service zk-hs" in find_gate(CACHED.also_read(services={SERVICE: Observation(NOW, **ABSENT)})).evidence

@@ -82,6 +82,7 @@ class RolloutSimulator:
     """What an inspection finds, by pod name."""
     missing: set[str] = field(default_factory=set)
     """The names of the ConfigMaps and Secrets that do not exist."""
+    publishes_unready_addresses: bool = True
     znodes: dict[str, int] = field(default_factory=dict)
     """The znode count that each member reports, by pod name."""
     expired: dict[str, int] = field(default_factory=dict)
@@ -272,6 +273,9 @@ class _FakeKubeClient:
     async def object_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
         return Success(name not in self.sim.missing, self.sim.time)
 
+    async def get_service(self, namespace: str, name: str) -> Reply[Unstructured]:
+        return Success({"spec": {"publishNotReadyAddresses": self.sim.publishes_unready_addresses}}, self.sim.time)
+
     async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
         return Success(self.sim.make_statefulset(), self.sim.time)
 
@@ -335,6 +339,9 @@ class _FakeMemberClient:
 
     async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
         return Rejection(403, "Forbidden", f"{command} is not enabled", 0.0)
+
+    async def search_script(self, ensemble: Ensemble, pod: Pod, path: str) -> Reply[str]:
+        return Rejection(404, "NotFound", f"{path} is not a file", 0.0)
 
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()

@@ -1,10 +1,11 @@
-"""The review of a rollout tells the liveness probe that the members have from the one that they get."""
+"""The review of a rollout tells the probes that the members have from those that they get."""
 
 import pytest
 from msgspec.structs import replace
 
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.kube.objects import Container, PodSpec
+from zktui.maintenance.gates.unready_address import UNREADY_ADDRESS_CODE
 from zktui.maintenance.model.plan import FindingLevel
 from zktui.maintenance.snapshot.liveness import CHANGED_PROBE_NOTE, LOSES_REPLY_CODE, NEEDS_QUORUM_CODE
 from zktui.operations.rollout.findings import review_replacements
@@ -46,3 +47,28 @@ async def test_warning_says_whether_the_rollout_changes_the_probe(is_applied, ol
     findings = await review_replacements(sim.make_clients(), snapshot, partition, template=template)
     assert {finding.code: CHANGED_PROBE_NOTE in finding.text for finding in findings} == ends_by_code
     assert all(finding.level is FindingLevel.WARN and not finding.needs_acknowledgment for finding in findings)
+
+
+def make_service(name, *, publishes):
+    return {"metadata": {"name": name}, "spec": {"publishNotReadyAddresses": publishes}}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "services", "partition", "stops"),
+    [
+        pytest.param(STATUS, STATUS, [], 0, True, id="kept"),
+        pytest.param(STATUS, PRINTF, [], 0, False, id="probe is repaired"),
+        pytest.param(PRINTF, STATUS, [], 0, True, id="probe is introduced"),
+        pytest.param(STATUS, STATUS, [make_service("zk-hs", publishes=True)], 0, False, id="Service is repaired"),
+        pytest.param(STATUS, STATUS, [make_service("zk-cs", publishes=True)], 0, True, id="another Service changes"),
+        pytest.param(STATUS, STATUS, [], 2, False, id="only the highest id is replaced"),
+    ],
+)
+async def test_hidden_members_are_judged_as_the_rollout_leaves_them(old, new, services, partition, stops):
+    spec = PodSpec((Container("zookeeper", "zookeeper:3.9", readiness_command=old),))
+    sim = RolloutSimulator(spec=spec, publishes_unready_addresses=False)
+    template = {"spec": {"containers": [{"name": "zookeeper", "readinessProbe": {"exec": {"command": list(new)}}}]}}
+    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
+
+    findings = await review_replacements(sim.make_clients(), snapshot, partition, template=template, services=services)
+    assert [finding.code for finding in findings] == ([UNREADY_ADDRESS_CODE] if stops else [])

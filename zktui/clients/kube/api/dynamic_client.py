@@ -45,7 +45,7 @@ class HttpDynamicClient:
     async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Unstructured]:
         path = build_path(resource, namespace, name)
         return await self._run(
-            lambda retry_budget: self._transport.get(path, _decode_document, retry_budget=retry_budget)
+            lambda retry_budget: self._transport.get(path, decode_document, retry_budget=retry_budget)
         )
 
     async def list(
@@ -130,7 +130,7 @@ class HttpDynamicClient:
     ) -> Reply[Unstructured]:
         return await self._run(
             lambda retry_budget: self._transport.write_with_retry(
-                method, path, body, _decode_document, retry_budget=retry_budget, content_type=content_type, query=query
+                method, path, body, decode_document, retry_budget=retry_budget, content_type=content_type, query=query
             )
         )
 
@@ -142,5 +142,5 @@ def _build_write_query(*, dry_run: bool) -> Query:
     return query
 
 
-def _decode_document(data: bytes) -> Unstructured:
+def decode_document(data: bytes) -> Unstructured:
     return _DOCUMENT_DECODER.decode(data)

@@ -11,6 +11,7 @@ from typing import Any, TypeVar, cast
 
 import msgspec
 
+from zktui.clients.kube.api.dynamic_client import decode_document
 from zktui.clients.kube.api.list_cache import ListCache, ListResult, WatchedList
 from zktui.clients.kube.api.resources import (
     BUDGETS,
@@ -25,6 +26,7 @@ from zktui.clients.kube.api.resources import (
     STATEFULSETS,
     VOLUMES,
     Resource,
+    build_path,
     with_node_name,
     with_overrides,
 )
@@ -36,6 +38,7 @@ from zktui.clients.kube.rest.transport import MERGE_PATCH, RetryBudget, Transpor
 from zktui.core.interfaces import DeltaSource, EvictionReceipt, NoResponse, Rejection, Reply, Success
 from zktui.core.interfaces.deltas import SourceKind, WatchedObject
 from zktui.core.interfaces.kube import MAX_CONCURRENT_WRITES
+from zktui.core.kube.api_resources import SERVICES
 from zktui.core.kube.objects import (
     FIELD_MANAGER,
     AttachLimits,
@@ -53,6 +56,7 @@ from zktui.core.kube.objects import (
     VolumeClaim,
 )
 from zktui.core.kube.overrides import OverrideRule
+from zktui.core.kube.unstructured import Unstructured
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.structs import replace
 
@@ -247,6 +251,9 @@ class HttpKubeClient:
 
     async def get_revision_template(self, namespace: str, name: str) -> Reply[PodTemplate]:
         return await self._get(REVISION_TEMPLATES, namespace, name)
+    async def get_service(self, namespace: str, name: str) -> Reply[Unstructured]:
+        path = build_path(SERVICES, namespace, name)
+        return await self._read(lambda budget: self._transport.get(path, decode_document, retry_budget=budget))
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
         return await self._list_cached(SourceKind.CLAIMS, CLAIMS, namespace)

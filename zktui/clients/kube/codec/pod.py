@@ -144,6 +144,7 @@ def _list_env_sources(item: structs.Container) -> list[dict[str, Any]]:
 
 def decode_container(item: structs.Container) -> Container:
     liveness = item.liveness_probe.exec if item.liveness_probe is not None else None
+    readiness = item.readiness_probe or structs.Probe()
     probes = (item.startup_probe, item.readiness_probe, item.liveness_probe)
     return Container(
         name=item.name,
@@ -155,6 +156,8 @@ def decode_container(item: structs.Container) -> Container:
         mounts=tuple((mount.name, mount.mount_path) for mount in item.volume_mounts or ()),
         has_exec_probe=any(probe is not None and probe.exec is not None for probe in probes),
         liveness_command=tuple(liveness.command or ()) if liveness is not None else (),
+        readiness_command=tuple(readiness.exec.command or ()) if readiness.exec is not None else (),
+        readiness_path=readiness.http_get.path if readiness.http_get is not None else None,
         required_objects=tuple(iter_required_objects(*_list_env_sources(item))),
     )
 

@@ -574,6 +574,13 @@ class PodMemberClient:
     async def read_storage(self, ensemble: Ensemble, pod: Pod) -> MemberStorage:
         return await self._data_dirs.read_storage(ensemble, pod, await self.read_data_dirs(ensemble, pod))
 
+    async def search_script(self, ensemble: Ensemble, pod: Pod, path: str) -> Reply[str]:
+        from zktui.core.inspection.probes import search_script  # noqa: PLC0415 - late, as `_data_dirs` is
+
+        if self._executor is None:
+            return NoResponse("this session runs no commands in containers", self._clock.now(), sent=False)
+        return await search_script(self._executor, pod.key, ensemble.container, path)
+
     @cached_property
     def _paths(self) -> PathClient | None:
         from zktui.core.inspection.peer_connections import PathClient  # noqa: PLC0415 - late, as `_data_dirs` is

@@ -67,6 +67,9 @@ class MultiOwnerClient:
     async def read_storage(self, ensemble: Ensemble, pod: Pod) -> MemberStorage:
         return await self._members.read_storage(ensemble.get_owner_group(pod), pod)
 
+    async def search_script(self, ensemble: Ensemble, pod: Pod, path: str) -> Reply[str]:
+        return await self._members.search_script(ensemble.get_owner_group(pod), pod, path)
+
     async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
         return await self._members.try_paths(ensemble.get_owner_group(pod), pod, paths)
 

@@ -8,20 +8,11 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable
-from typing import NamedTuple
 
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_strings, get_text
-from zktui.core.zookeeper.server_address import is_ip_address, is_wildcard_host
+from zktui.core.zookeeper.server_address import DnsRoute, is_ip_address, is_wildcard_host, parse_dns_route
 from zktui.operations.checks.inventory.model import Inventory
-
-
-class DnsRoute(NamedTuple):
-    """The Service, and possibly the pod, to which a host name refers within its namespace."""
-
-    service: str
-    hostname: str = ""
-    """The pod's host name, which requires a headless Service, or "" if the name refers to the Service itself."""
 
 
 def normalize_host(host: str) -> str:
@@ -34,28 +25,7 @@ def normalize_host(host: str) -> str:
 
 def parse_route(inventory: Inventory, host: str) -> DnsRoute | None:
     """Return the route of a host name, or None for an IP address or a name outside this namespace's Services."""
-    if is_ip_address(host):
-        return None
-
-    # Reduce [HOSTNAME.]SERVICE[.NAMESPACE[.svc[.DOMAIN]]] to the labels before the namespace.
-    namespace = inventory.ensemble.namespace
-    labels = host.rstrip(".").lower().split(".")
-    if "svc" in labels[2:4]:
-        labels = labels[: labels.index("svc", 2)]
-        if labels.pop() != namespace:
-            return None
-    elif len(labels) > 1 and labels[-1] == namespace:
-        labels.pop()
-    elif len(labels) == 2 and labels[1] not in _list_service_names(inventory):
-        return None
-
-    match labels:
-        case [service]:
-            return DnsRoute(service)
-        case [hostname, service]:
-            return DnsRoute(service, hostname)
-        case _:
-            return None
+    return parse_dns_route(host, inventory.ensemble.namespace, _list_service_names(inventory))
 
 
 def _list_service_names(inventory: Inventory) -> set[str]:

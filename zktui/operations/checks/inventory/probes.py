@@ -10,6 +10,7 @@ from zktui.core.inspection.probes import (
     ProbeBehavior,
     ProbeTarget,
     classify_command,
+    classify_http_path,
     list_scripts,
 )
 from zktui.core.kube.unstructured import Unstructured, get_int, get_mapping, get_strings, get_text
@@ -76,7 +77,5 @@ def _classify_handler(probe: Unstructured, scripts: Mapping[str, str]) -> tuple[
         return ProbeBehavior(ProbeTarget.PORT), f"tcpSocket {get_text(probe, 'tcpSocket', 'port')}"
     if get_mapping(probe, "httpGet"):
         path = get_text(probe, "httpGet", "path")
-        # The responses to AdminServer's other commands on a server that is not serving differ between versions.
-        target = ProbeTarget.ALIVE if path.rstrip("/").endswith("/ruok") else ProbeTarget.UNKNOWN
-        return ProbeBehavior(target), f"httpGet {path}"
+        return ProbeBehavior(classify_http_path(path)), f"httpGet {path}"
     return ProbeBehavior(ProbeTarget.UNKNOWN), ", ".join(sorted(probe))

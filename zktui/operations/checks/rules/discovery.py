@@ -12,11 +12,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from zktui.core.advice import command_hints
 from zktui.core.diagnosis.voter_list import get_pod_name
+from zktui.core.inspection.unready_address import publishes_unready_addresses
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import (
     Unstructured,
-    get_bool,
     get_mapping,
     get_nested,
     get_objects,
@@ -179,7 +179,7 @@ def list_ready_only_services(inventory: Inventory) -> tuple[str, ...]:
     ready_only: list[str] = []
     for name in _list_all_peer_services(inventory):
         service = find_service(inventory, name)
-        if service is not None and not get_bool(service, "spec", "publishNotReadyAddresses"):
+        if service is not None and not publishes_unready_addresses(service):
             ready_only.append(name)
     return tuple(ready_only)
 
@@ -385,7 +385,7 @@ def _evaluate_publishing(inventory: Inventory, name: str, *, should_publish: boo
         if provides_pod_names(inventory, name):
             return CheckResult.FAIL, f"Service {name} is not headless, so members have no DNS names"
 
-    publishes = get_bool(service, "spec", "publishNotReadyAddresses")
+    publishes = publishes_unready_addresses(service)
     result = CheckResult.PASS if publishes == should_publish else CheckResult.WARN
     if publishes:
         return result, f"Service {name} sets publishNotReadyAddresses"
@@ -402,7 +402,7 @@ def build_publish_commands(inventory: Inventory) -> tuple[str, ...]:
     commands: list[str] = []
     for name in _list_all_peer_services(inventory):
         service = find_service(inventory, name)
-        if service is not None and get_bool(service, "spec", "publishNotReadyAddresses") != should_publish:
+        if service is not None and publishes_unready_addresses(service) != should_publish:
             commands.append(build_patch_command(inventory.ensemble.namespace, "service", name, change))
     return tuple(commands)
 

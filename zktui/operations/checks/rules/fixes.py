@@ -6,7 +6,6 @@ resource. An operator would revert a patch to the objects that it manages.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterable
 
 from zktui.core.advice import command_hints
@@ -24,9 +23,7 @@ from zktui.util.text import join_names, to_sentence
 
 def build_patch_command(namespace: str, kind: str, name: str, change: Unstructured) -> str:
     """Return the kubectl command that applies this patch to the object."""
-    return command_hints.format_kubectl(
-        "patch", kind, name, "-p", json.dumps(change, separators=(",", ":")), namespace=namespace
-    )
+    return command_hints.format_patch(namespace, kind, (name,), change)
 
 
 def build_template_patch_command(group: Ensemble, spec: Unstructured) -> str:

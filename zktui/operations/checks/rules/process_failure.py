@@ -18,12 +18,12 @@ from zktui.core.inspection.probes import (
     ProbeTarget,
     accepts_serving_argument,
 )
+from zktui.core.inspection.unready_address import find_unready_address, list_needed_routes
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured, get_objects, get_strings, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory, find_server_container
-from zktui.operations.checks.inventory.peer_dns import list_peer_services
 from zktui.operations.checks.inventory.probe_results import find_probe_failure
 from zktui.operations.checks.inventory.probes import ContainerProbe, find_script_path, list_script_paths, parse_probe
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult, changes_template
@@ -40,6 +40,7 @@ from zktui.operations.checks.rules.fixes import (
 )
 from zktui.operations.checks.rules.shutdown import check_linger, check_process_tree
 from zktui.util.structs import replace
+from zktui.util.text import join_names
 
 PROBE_FIELDS = ("livenessProbe", "readinessProbe", "startupProbe")
 SERVING_GREP_PATTERN = "'^Mode: (leader|follower|observer|standalone)'"
@@ -231,6 +232,9 @@ def _evaluate_readiness(inventory: Inventory, pod: Pod) -> CheckEvidence:
     if reason := _find_deadlock_reason(inventory, pod):
         return CheckEvidence(pod.name, CheckResult.FAIL, f"{message}; {reason}")
 
+    if inventory.config.value is None and list_ready_only_services(inventory):
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, f"{message}; {inventory.config.reason}")
+
     controller = inventory.get_controller(inventory.ensemble.get_owner_group(pod))
     for lookup in (controller, inventory.services, inventory.probe_events):
         if lookup.unanswered:
@@ -244,11 +248,14 @@ def _find_deadlock_reason(inventory: Inventory, pod: Pod) -> str:
     if group in list_groups_by_kind(inventory, "StatefulSet") and is_ordered(inventory, group):
         return "with OrderedReady, the first member waits forever for quorum"
 
-    ready_only_services = list_ready_only_services(inventory)
-    for service in list_peer_services(inventory, pod):
-        if service in ready_only_services:
-            return f"Service {service} hides the member from its peers until it is Ready"
-    return ""
+    if inventory.config.value is None:
+        return ""
+    routes = list_needed_routes(inventory.ensemble, pod, inventory.pods, inventory.config.value)
+    services = {get_text(service, "metadata", "name"): service for service in inventory.services.value or ()}
+    verdict = find_unready_address(routes, ProbeTarget.SERVING, services)
+    if verdict is None or not verdict.is_certain:
+        return ""
+    return f"Service {join_names(verdict.services)} hides the member from its peers until it is Ready"
 
 
 def _build_readiness_commands(inventory: Inventory) -> tuple[str, ...]:
