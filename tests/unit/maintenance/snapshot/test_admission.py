@@ -59,6 +59,7 @@ def make_statefulset(image):
 
 async def read(case=THREE, *, allowed=True, read_only=False, **options):
     cluster = AsyncMock(check_access=AsyncMock(return_value=Success(allowed, NOW)))
+    cluster.get_service.return_value = Success({}, NOW)
     members = AsyncMock()
     members.read_storage.return_value = MemberStorage(NOW)
     members.read_metrics.return_value = MemberDetail()
