@@ -146,6 +146,7 @@ def test_service_without_publish_not_ready_is_reported_with_working_patch(
             "discovery.publish-not-ready": "warn",
             "process-failure.readiness": "fail",
             "maintenance.start": "fail",
+            "maintenance.order": "warn",
         }
         assert find_not_passing(checks) == {**baseline, **expected}
         # The suggested patch fixes the problem when it is run verbatim.
@@ -153,8 +154,8 @@ def test_service_without_publish_not_ready_is_reported_with_working_patch(
         for arguments in (("maintain", "--ensemble-nodes"), ("rollout", "restart"), ("drill", "process", "zk-0")):
             refusal = cluster.zktui(*arguments, "--yes")
             assert refusal.code != 0, refusal
-            assert "--acknowledge unready-address" in refusal.stdout + refusal.stderr, refusal
-            assert line in refusal.stdout + refusal.stderr, refusal
+            assert "--acknowledge unready-address" in refusal.out + refusal.err, refusal
+            assert line in refusal.out + refusal.err, refusal
         command, *args = shlex.split(line)
         assert command == "kubectl"
         if find_kubectl() is not None:
