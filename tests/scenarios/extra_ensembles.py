@@ -21,7 +21,7 @@ NODES = ("node-1", "node-2", "node-3", "node-4")
 EXIT_NO_GO = 3
 SHORT_WAIT_FLAGS = ("--dwell", "2s", "--hold", "0s")
 RESTART_FINDINGS = {
-    *("disk-space", "disk-space-low", "peer-connections", "missing-dependency"),
+    *("disk-space", "disk-space-low", "peer-connections", "missing-dependency", "unready-address"),
     *(
         "jaas-changed",
         "liveness-counts-followers",
