@@ -21,6 +21,7 @@ from zktui.demo.controllers.custom_sets import CustomSetController
 from zktui.demo.controllers.deployment import DeploymentController
 from zktui.demo.controllers.disruption import DisruptionController
 from zktui.demo.controllers.endpoints import EndpointsController
+from zktui.demo.controllers.ephemeral_volumes import EphemeralVolumeController
 from zktui.demo.controllers.garbage_collector import GarbageCollector
 from zktui.demo.controllers.node_heartbeat import (
     LEASE_NAMESPACE,
@@ -223,6 +224,7 @@ class DemoCluster:
                 DeploymentController,
                 ReplicaSetController,
                 CustomSetController,
+                EphemeralVolumeController,
                 Scheduler,
                 DisruptionController,
                 EndpointsController,

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.kubelet.volumes import get_claim_dir
+from zktui.demo.kubelet.volumes import get_claim_dir, get_claim_name
 from zktui.demo.storage.errors import new_internal_error
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.store import ObjectStore, deep_copy
@@ -113,7 +113,7 @@ class PersistentVolumeController(Controller):
             if not get_map(pod, "spec").get("nodeName"):
                 continue
             for volume in get_list(pod, "spec", "volumes"):
-                if get_map(volume, "persistentVolumeClaim").get("claimName") == get_name(claim):
+                if get_claim_name(pod, volume) == get_name(claim):
                     return
         updated = deep_copy(claim)
         get_meta(updated)["finalizers"].remove(PVC_PROTECTION_FINALIZER)

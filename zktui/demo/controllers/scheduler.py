@@ -17,6 +17,7 @@ from zktui.demo.controllers.scheduler_filters import (
     sum_requests,
 )
 from zktui.demo.controllers.scheduler_scores import find_preferred_nodes
+from zktui.demo.kubelet.volumes import get_claim_name
 from zktui.demo.storage.store import deep_copy
 from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import (
@@ -24,6 +25,7 @@ from zktui.demo.storage.unstructured import (
     find_condition,
     get_list,
     get_map,
+    get_meta,
     get_name,
     get_namespace,
     is_finished,
@@ -105,6 +107,8 @@ class Scheduler(Controller):
         return [NodeInfo(node, pods_by_node[get_name(node)]) for node in nodes]
 
     def _find_unusable_claim(self, pod: JsonObject) -> _UnusableClaim | None:
+        if self._awaits_ephemeral_claim(pod):
+            return _UnusableClaim("waiting for ephemeral volume controller", will_be_bound=True)
         for name, claim in self._get_claims(pod):
             if claim is None:
                 return _UnusableClaim(f'persistentvolumeclaim "{name}" not found')
@@ -115,10 +119,14 @@ class Scheduler(Controller):
                 return _UnusableClaim("pod has unbound immediate PersistentVolumeClaims", will_be_bound=provisionable)
         return None
 
+    def _awaits_ephemeral_claim(self, pod: JsonObject) -> bool:
+        """Return whether a generic ephemeral volume has no PVC yet, or still has that of an earlier pod."""
+        names = [get_claim_name(pod, volume) for volume in get_list(pod, "spec", "volumes") if "ephemeral" in volume]
+        return any(name in names and not _is_owned_by(claim or {}, pod) for name, claim in self._get_claims(pod))
+
     def _get_claims(self, pod: JsonObject) -> list[tuple[str, JsonObject | None]]:
         """Return the name of each of the pod's PVCs with the PVC itself, or with None if it does not exist."""
-        sources = [get_map(volume, "persistentVolumeClaim") for volume in get_list(pod, "spec", "volumes")]
-        names = [source["claimName"] for source in sources if source]
+        names = filter(None, (get_claim_name(pod, volume) for volume in get_list(pod, "spec", "volumes")))
         return [(name, self.store.find("persistentvolumeclaims", get_namespace(pod), name)) for name in names]
 
     def _get_volumes(self, pod: JsonObject) -> list[JsonObject | None]:
@@ -151,6 +159,10 @@ class Scheduler(Controller):
         conditions.append({**condition, "lastProbeTime": None, "lastTransitionTime": transition_time})
         self.set_status("pods", pod, {**get_map(pod, "status"), "conditions": conditions})
         self.events.record(pod, "Warning", "FailedScheduling", message, component=SCHEDULER_NAME)
+
+
+def _is_owned_by(claim: JsonObject, pod: JsonObject) -> bool:
+    return any(owner["uid"] == get_meta(pod)["uid"] for owner in get_list(claim, "metadata", "ownerReferences"))
 
 
 def _rank_node(node_info: NodeInfo) -> tuple[int, Decimal, str]:

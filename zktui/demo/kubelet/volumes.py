@@ -35,6 +35,13 @@ def get_claim_dir(root: Path, namespace: str, claim: str) -> Path:
     return root / "volumes" / namespace / claim
 
 
+def get_claim_name(pod: JsonObject, volume: JsonObject) -> str | None:
+    """Return the name of the PVC behind one of the pod's volumes, or None if it has none."""
+    if "ephemeral" in volume:
+        return f"{get_name(pod)}-{volume['name']}"
+    return get_map(volume, "persistentVolumeClaim").get("claimName")
+
+
 class PodFileSystem:
     """The file systems of one pod's containers: mounted volumes, and a scratch directory for all other paths."""
 
@@ -56,12 +63,14 @@ class PodFileSystem:
     def _mount_volume(self, store: ObjectStore, volume: JsonObject) -> Path:
         namespace = get_namespace(self._pod)
         volume_dir = self.pod_dir / "volumes" / volume["name"]
-        if source := volume.get("persistentVolumeClaim"):
-            claim = store.find("persistentvolumeclaims", namespace, source["claimName"])
+        if claim_name := get_claim_name(self._pod, volume):
+            claim = store.find("persistentvolumeclaims", namespace, claim_name)
             if claim is None or get_map(claim, "status").get("phase") != "Bound":
-                raise MountError(f'persistentvolumeclaim "{source["claimName"]}" is not bound')
+                raise MountError(f'persistentvolumeclaim "{claim_name}" is not bound')
             self._check_multi_attach(store, claim)
             volume_dir = get_claim_dir(self._root, namespace, get_name(claim))
+        elif "hostPath" in volume:
+            volume_dir = self._find_host_dir(volume)
         elif source := volume.get("configMap"):
             config_map = store.find("configmaps", namespace, source["name"])
             if config_map is None and not source.get("optional"):
@@ -75,6 +84,21 @@ class PodFileSystem:
             )
         volume_dir.mkdir(parents=True, exist_ok=True)
         return volume_dir
+
+    def _find_host_dir(self, volume: JsonObject) -> Path:
+        """Return the directory for a hostPath volume. Each node has its own tree, which is not this machine's."""
+        source = get_map(volume, "hostPath")
+        path = source.get("path", "")
+        node = get_map(self._pod, "spec").get("nodeName", "")
+        host_dir = self._root.joinpath("nodes", *_normalize_path(node).parts[1:], *_normalize_path(path).parts[1:])
+
+        path_type = source.get("type") or "DirectoryOrCreate"
+        if path_type not in ("Directory", "DirectoryOrCreate"):
+            raise MountError(f'the demo cluster does not support hostPath type {path_type} (volume "{volume["name"]}")')
+        if path_type == "Directory" and not host_dir.is_dir():
+            message = f"hostPath type check failed: {path} is not a directory"
+            raise MountError(f'MountVolume.SetUp failed for volume "{volume["name"]}" : {message}')
+        return host_dir
 
     def _check_multi_attach(self, store: ObjectStore, claim: JsonObject) -> None:
         """Raise `AttachError` if a pod on another node is using this ReadWriteOnce PVC."""
@@ -131,7 +155,7 @@ class PodFileSystem:
         self.get_rootfs_dir(container).mkdir(parents=True)
 
     def delete(self) -> None:
-        """Remove all of the pod's files except the PVCs' data."""
+        """Remove all of the pod's files except the data of PVCs and hostPath volumes."""
         shutil.rmtree(self.pod_dir, ignore_errors=True)
 
 
