@@ -1,4 +1,4 @@
-"""Drain clusters that are generated from seeds, and compare zktui with kubectl where zktui does not finish.
+"""Drain clusters that are generated from seeds, and judge whether zktui keeps the data and the word of its plan.
 
 Each seed gets a new demo cluster. With ZKTUI_CLUSTER=real, the seeds take turns on one real cluster.
 """
@@ -8,20 +8,23 @@ from __future__ import annotations
 import argparse
 import sys
 import tempfile
+import time
 import traceback
 from collections.abc import Generator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from pathlib import Path
 
 from tests.e2e import requirements
 from tests.e2e.__main__ import EXIT_SKIPPED, log_progress, print_stderr, print_stdout
 from tests.e2e.scenario_cluster import RealCluster
-from tests.scenarios.cluster import CLUSTER_KIND, FAST_HEARTBEAT, ScenarioCluster, find_kubectl, wait_for
-from tests.scenarios.extra_ensembles import NODES
-from tests.seeds.generate import generate
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import CLUSTER_KIND, find_kubectl
+from tests.seeds.generate import generate, restrict_to_real
+from tests.seeds.machines import MachineProvider, RealMachines, count_real_machines, provide_demo
 from tests.seeds.runner import DEFAULT_TIMEOUT, run_seed
+from tests.seeds.spec import SeedSpec
 from tests.seeds.verdict import Verdict
 
 
@@ -31,41 +34,37 @@ class EmptyRealCluster(RealCluster):
 
 
 @contextmanager
-def start_empty_cluster() -> Generator[ScenarioCluster]:
-    with tempfile.TemporaryDirectory(prefix="zktui-seed-") as folder:
-        if CLUSTER_KIND == "real":
-            cluster = EmptyRealCluster(Path(folder), len(NODES), 0)
-        else:
-            cluster = ScenarioCluster(Path(folder), len(NODES), 0, *FAST_HEARTBEAT)
-        try:
-            wait_for("the kubeconfig", cluster.kubeconfig.exists)
-            yield cluster
-        finally:
-            cluster.stop()
+def start_real_machines(count: int) -> Generator[RealMachines]:
+    with tempfile.TemporaryDirectory(prefix="zktui-seed-") as folder, ExitStack() as stack:
+        cluster = EmptyRealCluster(Path(folder), count, 0)
+        stack.callback(cluster.stop)
+        machines = RealMachines(cluster, stack.enter_context(closing(RawApiClient(cluster.kubeconfig))))
+        if cluster.attached:
+            stack.callback(machines.restore)
+        yield machines
 
 
-def judge_seed(args: argparse.Namespace, seed: int, shared_cluster: ScenarioCluster | None = None) -> Verdict:
+def judge_seed(args: argparse.Namespace, provide: MachineProvider, spec: SeedSpec) -> Verdict:
     """Run one seed and print its result. An error of the harness does not keep the other seeds from running."""
-    folder = args.output / f"seed-{seed}"
+    folder = args.output / f"seed-{spec.seed}"
     folder.mkdir()
+    started_at = time.monotonic()
     try:
-        with ExitStack() as stack:
-            cluster = shared_cluster or stack.enter_context(start_empty_cluster())
-            result = run_seed(cluster, generate(seed), folder, timeout=args.timeout, compare=args.compare)
+        result = run_seed(provide, spec, folder, timeout=args.timeout, compare=args.compare)
     except Exception as error:  # noqa: BLE001  reported as the verdict
         (folder / "error.txt").write_text(traceback.format_exc())
-        _report(args.output, f"seed {seed}: {Verdict.ERROR}\n  {error!r}")
+        _report(args.output, f"seed {spec.seed}: {Verdict.ERROR}\n  {error!r}")
         return Verdict.ERROR
-    _report(args.output, result.summarize())
+    _report(args.output, f"{result.summarize()}\n  {time.monotonic() - started_at:.0f} s in all")
     return result.verdict
 
 
-def judge_seeds(args: argparse.Namespace, seeds: list[int]) -> dict[int, Verdict]:
+def judge_seeds(args: argparse.Namespace, specs: list[SeedSpec]) -> list[Verdict]:
     if CLUSTER_KIND == "real":
-        with start_empty_cluster() as cluster:
-            return {seed: judge_seed(args, seed, cluster) for seed in seeds}
+        with start_real_machines(max(map(count_real_machines, specs))) as machines:
+            return [judge_seed(args, machines.provide, spec) for spec in specs]
     with ThreadPoolExecutor(args.jobs) as pool:
-        return dict(zip(seeds, pool.map(partial(judge_seed, args), seeds), strict=True))
+        return list(pool.map(partial(judge_seed, args, provide_demo), specs))
 
 
 def _report(folder: Path, text: str) -> None:
@@ -106,9 +105,12 @@ def main(argv: list[str]) -> int:
     parser = _build_parser()
     args = parser.parse_args(argv)
     seeds = sorted({seed for seed_range in args.seeds for seed in seed_range})
+    specs = [generate(seed) for seed in seeds]
+    if CLUSTER_KIND == "real":
+        specs = [restrict_to_real(spec) for spec in specs]
     if args.show:
-        for seed in seeds:
-            print_stdout(f"seed {seed}: {generate(seed).describe()}\n")
+        for spec in specs:
+            print_stdout(f"seed {spec.seed}: {spec.describe()}\n")
         return 0
 
     if args.output and args.output.exists():
@@ -120,7 +122,7 @@ def main(argv: list[str]) -> int:
     args.output.mkdir(parents=True, exist_ok=True)
     print_stdout(f"The output is in {args.output}")
 
-    verdicts = judge_seeds(args, seeds)
+    verdicts = dict(zip(seeds, judge_seeds(args, specs), strict=True))
     for verdict in Verdict:
         if matching := [str(seed) for seed in seeds if verdicts[seed] is verdict]:
             _report(args.output, f"{verdict}: {len(matching)} of {len(seeds)} (seeds {' '.join(matching)})")

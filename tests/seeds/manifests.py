@@ -2,25 +2,31 @@
 
 from __future__ import annotations
 
-from tests.e2e.busy_cluster import IDLE, SCRATCH_VOLUMES, make_budget, make_workload
+from pathlib import Path
+
+from tests.e2e.busy_cluster import IDLE, make_budget, make_workload
 from tests.scenarios.shapes import KubeObject, make_anti_affinity
-from tests.seeds.generate import HOST_LABEL, AntiAffinity, Workload
+from tests.seeds.spec import HOST_LABEL, POOL_LABELS, AntiAffinity, Storage, Workload
 from zktui.demo.cluster import load_manifest, with_members
 
-START_FILE = "start"
-WAIT_FOR_START_FILE = f"until [ -e /var/lib/zookeeper/{START_FILE} ]; do sleep 0.2; done; "
+WAIT_FOR_START_FILE = "until [ -e /start/$(hostname -s) ]; do sleep 0.2; done; "
 
 
-def make_ensemble(namespace: str, ensemble: Workload, node_memory: int, *, needs_start_file: bool) -> list[KubeObject]:
-    """Return the project's manifest with the seed's rules, and with a shorter linger and stabilization period."""
+def make_ensemble(namespace: str, ensemble: Workload, node_memory: int, *, start_dir: Path | None) -> list[KubeObject]:
+    """Return the project's manifest with the seed's rules, and with a shorter linger and stabilization period.
+
+    With `start_dir`, a server starts only once that directory has a file with the name of its pod.
+    """
     manifest = with_members(load_manifest(), len(ensemble.nodes))
     objects = [obj for obj in manifest if obj["kind"] != "PodDisruptionBudget"]
     for obj in objects:
         obj["metadata"]["namespace"] = namespace
 
-    (pod,) = (obj["spec"]["template"]["spec"] for obj in objects if obj["kind"] == "StatefulSet")
+    (statefulset,) = (obj["spec"] for obj in objects if obj["kind"] == "StatefulSet")
+    pod = statefulset["template"]["spec"]
     del pod["affinity"]
     pod.update(_make_scheduling_rules(ensemble))
+    pod["nodeSelector"] = {**POOL_LABELS, **pod.get("nodeSelector", {})}
 
     (server,) = pod["containers"]
     # Each probe starts processes, which adds up when several clusters run. Only readiness matters to a drain.
@@ -28,21 +34,45 @@ def make_ensemble(namespace: str, ensemble: Workload, node_memory: int, *, needs
     server["resources"]["requests"] = {"cpu": "300m", "memory": _format_memory(ensemble, node_memory)}
     (linger,) = (variable for variable in server["env"] if variable["name"] == "ZK_LINGER_SECONDS")
     linger["value"] = "1"
-    script = server["command"][-1].replace("--sync_limit=5", "--sync_limit=3")
-    server["command"][-1] = WAIT_FOR_START_FILE + script if needs_start_file else script
+    server["command"][-1] = server["command"][-1].replace("--sync_limit=5", "--sync_limit=3")
+
+    if source := _make_volume_source(namespace, ensemble.storage):
+        del statefulset["volumeClaimTemplates"]
+        pod["volumes"].append({"name": "datadir", **source})
+    if ensemble.storage is Storage.HOST_PATH:
+        # The kubelet creates the directory for root.
+        del pod["securityContext"], server["securityContext"]
+    if start_dir:
+        pod["volumes"].append({"name": "start", "hostPath": {"path": str(start_dir), "type": "Directory"}})
+        server["volumeMounts"].append({"name": "start", "mountPath": "/start", "readOnly": True})
+        server["command"][-1] = WAIT_FOR_START_FILE + server["command"][-1]
     return [*objects, *_make_budgets(namespace, ensemble)]
 
 
 def make_app(namespace: str, app: Workload, node_memory: int) -> list[KubeObject]:
     pod = _make_scheduling_rules(app)
-    if app.is_pinned:
-        pod["nodeSelector"] = {HOST_LABEL: app.nodes[0]}
-    if app.has_empty_dir:
-        pod["volumes"] = SCRATCH_VOLUMES
     # A container without a CPU request gets almost no CPU on a busy machine.
     container = {**IDLE, "resources": {"requests": {"cpu": "20m", "memory": _format_memory(app, node_memory)}}}
+    if source := _make_volume_source(namespace, app.storage):
+        pod["volumes"] = [{"name": "scratch", **source}]
+        container["volumeMounts"] = [{"name": "scratch", "mountPath": "/scratch"}]
     deployment = make_workload(namespace, app.name, len(app.nodes), container=container, **pod)
     return [deployment, *_make_budgets(namespace, app)]
+
+
+def _make_volume_source(namespace: str, storage: Storage) -> KubeObject | None:
+    """Return the source of a volume that the pod's own spec declares."""
+    match storage:
+        case Storage.EMPTY_DIR:
+            return {"emptyDir": {}}
+        case Storage.HOST_PATH:
+            # The real nodes share this machine's file system, apart from a few directories such as /var/lib.
+            return {"hostPath": {"path": f"/var/lib/{namespace}", "type": "DirectoryOrCreate"}}
+        case Storage.EPHEMERAL:
+            claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+            return {"ephemeral": {"volumeClaimTemplate": {"spec": claim}}}
+        case _:
+            return None
 
 
 def _format_memory(workload: Workload, node_memory: int) -> str:
@@ -57,6 +87,8 @@ def _make_scheduling_rules(workload: Workload) -> KubeObject:
     labels = {"app": workload.name}
     selector = {"labelSelector": {"matchLabels": labels}}
     rules: KubeObject = {}
+    if workload.selects_host:
+        rules["nodeSelector"] = {HOST_LABEL: workload.nodes[0]}
     if workload.anti_affinity is AntiAffinity.REQUIRED:
         rules["affinity"] = make_anti_affinity(labels)
     elif workload.anti_affinity is AntiAffinity.PREFERRED:

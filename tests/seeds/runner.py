@@ -1,142 +1,154 @@
-"""Drains a seed's nodes with zktui, and if that does not finish, with kubectl."""
+"""Runs one seed: reviews it, drains it with zktui, and drains it with kubectl if the verdict needs that."""
 
 from __future__ import annotations
 
 import json
-import shlex
-import subprocess
-import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
-from dataclasses import dataclass
+from collections.abc import Callable, Generator
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from tests.deadline import DEADLINE
-from tests.e2e.cluster import REPO_ROOT
-from tests.e2e.drain_methods import POD_FLAGS, DrainHarness
-from tests.e2e.measure import monitor_ensemble
-from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster
-from tests.scenarios.extra_ensembles import NODES, run_kubectl
+from tests.e2e.quorum_stats import WriteStats, compute_stats
+from tests.scenarios.cluster import CLUSTER_KIND
+from tests.scenarios.extra_ensembles import run_kubectl
 from tests.scenarios.latency_proxy import LatencyProxy
-from tests.seeds.deploy import DeployedSeed, deploy_seed
-from tests.seeds.generate import SeedSpec
-from tests.seeds.verdict import Attempt, DrainResult, SeedResult, describe_records
+from tests.seeds.attempt import Aftermath, Attempt, DrainResult
+from tests.seeds.background import repeat_in_background
+from tests.seeds.deploy import deploy_seed
+from tests.seeds.drains import DrainContext, drain_with_kubectl, drain_with_zktui, plan_with_zktui
+from tests.seeds.machines import MachineProvider
+from tests.seeds.plans import accept_offers, count_promised_members
+from tests.seeds.spec import SeedSpec, Work
+from tests.seeds.surroundings import Surroundings
+from tests.seeds.verdict import SeedResult
+from tests.seeds.witness import Witness
+from tests.seeds.znodes import Ledger
 
-# Only the real cluster caches DNS records. A rejoin takes longer there, and --dwell would turn off a necessary wait.
-DEFAULT_TIMEOUT = round(3 * DEADLINE if CLUSTER_KIND == "real" else 1.5 * DEADLINE)
-DWELL_FLAGS = () if CLUSTER_KIND == "real" else ("--dwell=1s",)
-
-
-@dataclass(frozen=True)
-class DrainContext:
-    """The conditions of a drain, which are the same for both tools."""
-
-    deployed: DeployedSeed
-    environment: Mapping[str, str]
-    flags: Sequence[str]
-    deadline: float
-    """The monotonic time of the hard limit."""
-    folder: Path
-
-    def run(self, command: Sequence[str], *, stdout: Path, stderr: Path) -> int | None:
-        """Append the command's output to the files. Return its exit code, or None if it reached the hard limit."""
-        remaining = self.deadline - time.monotonic()
-        with stdout.open("ab") as out, stderr.open("ab") as err:
-            try:
-                return subprocess.call(
-                    command,
-                    cwd=REPO_ROOT,
-                    env=self.environment,
-                    stdin=subprocess.DEVNULL,
-                    stdout=out,
-                    stderr=err,
-                    timeout=remaining,
-                )
-            except subprocess.TimeoutExpired:
-                return None
-
-
-def drain_with_zktui(context: DrainContext) -> DrainResult:
-    deployed = context.deployed
-    arguments = ["-n", deployed.namespace, "maintain", *deployed.spec.selection, "--yes", *context.flags, *DWELL_FLAGS]
-    if deployed.spec.ensemble.budget is None:
-        arguments.append("--acknowledge=no-budget")  # or the seed would test nothing but this refusal
-    output_flags = ["-o", "jsonl", "--debug-log", str(context.folder / "debug.log")]
-    stdout = context.folder / "output.jsonl"
-    stderr = context.folder / "stderr.txt"
-    exit_code = context.run([sys.executable, "-m", "zktui", *arguments, *output_flags], stdout=stdout, stderr=stderr)
-
-    *complete_lines, _cut_off = stdout.read_text().split("\n")
-    lines = list(describe_records([json.loads(line) for line in complete_lines]))
-    output = [f"$ zktui {shlex.join(arguments)}", *(line.text for line in lines), stderr.read_text()]
-    codes = sorted({line.code for line in lines if line.code})
-    return DrainResult(exit_code, "\n".join(output), codes)
-
-
-def drain_with_kubectl(context: DrainContext) -> DrainResult:
-    kubectl = DrainHarness(context.deployed.cluster).kubectl_path
-    log = context.folder / "output.txt"
-    for node in context.deployed.spec.drained_nodes:
-        for command in ([kubectl, "drain", node, *context.flags], [kubectl, "uncordon", node]):
-            exit_code = context.run(command, stdout=log, stderr=log)
-            if exit_code != 0:
-                return DrainResult(exit_code, log.read_text())
-    return DrainResult(0, log.read_text())
-
-
-DRAINS: dict[str, Callable[[DrainContext], DrainResult]] = {"zktui": drain_with_zktui, "kubectl": drain_with_kubectl}
+# A rejoin takes longer on the real cluster, which caches DNS records.
+DEFAULT_TIMEOUT = round(2.5 * DEADLINE if CLUSTER_KIND == "real" else DEADLINE)
+SURROUNDINGS_INTERVAL = 0.5
+ZKTUI_GRACE = DEADLINE / 6
+"""The seconds for the witness to see the promised members. zktui itself must have waited for them."""
+NO_WRITE_STATS = WriteStats(acknowledged=0, unanswered=0, longest_gap=0.0, gap_begins=0.0)
 
 
 def run_seed(
-    cluster: ScenarioCluster, spec: SeedSpec, folder: Path, *, timeout: int = DEFAULT_TIMEOUT, compare: bool = False
+    provide: MachineProvider, spec: SeedSpec, folder: Path, *, timeout: int = DEFAULT_TIMEOUT, compare: bool = False
 ) -> SeedResult:
-    """Run the seed on an empty cluster, and keep the output in `folder`. With `compare`, kubectl always runs."""
-    zktui = _run_attempt("zktui", cluster, spec, folder / "zktui", timeout)
-    kubectl = None
-    if compare or not zktui.has_finished:
-        kubectl = _run_attempt("kubectl", cluster, spec, folder / "kubectl", timeout)
-    result = SeedResult(spec, zktui, kubectl)
+    """Run the seed, and keep the output in `folder`. With `compare`, kubectl always runs."""
+    with _set_up(provide, spec, folder / "zktui", timeout) as context:
+        review = accept_offers(partial(plan_with_zktui, context))
+        result = SeedResult(spec, review)
+        if review.is_ok:
+            drain = partial(drain_with_zktui, context, review.accepted)
+            expected = count_promised_members(review.plan, spec.healthy_members)
+            result = replace(result, zktui=_observe("zktui", drain, context, expected=expected, grace=ZKTUI_GRACE))
+        elif compare or result.judge_zktui() is None:
+            # A review changes nothing, so kubectl needs no new set-up.
+            result = replace(result, kubectl=_observe_kubectl(context))
+
+    if result.kubectl is None and (compare or result.judge_zktui() is None):
+        with _set_up(provide, spec, folder / "kubectl", timeout) as context:
+            result = replace(result, kubectl=_observe_kubectl(context))
     (folder / "verdict.txt").write_text(result.describe())
     return result
 
 
-def _run_attempt(tool: str, cluster: ScenarioCluster, spec: SeedSpec, folder: Path, timeout: int) -> Attempt:
+@contextmanager
+def _set_up(provide: MachineProvider, spec: SeedSpec, folder: Path, timeout: int) -> Generator[DrainContext]:
     folder.mkdir(parents=True)
     with ExitStack() as stack:
-        deployed = stack.enter_context(deploy_seed(cluster, spec, folder))
-        _save_state(cluster, folder / "before.txt")
+        machines = stack.enter_context(provide(spec))
+        deployed = stack.enter_context(deploy_seed(machines, spec, folder))
+        cluster = machines.cluster
 
         environment = {**cluster.build_env(), "XDG_STATE_HOME": str(folder / "state")}
         if spec.round_trip:
             proxy = stack.enter_context(LatencyProxy(cluster.kubeconfig, cluster.folder / "slow-link", spec.round_trip))
             environment["KUBECONFIG"] = str(proxy.kubeconfig)
 
-        monitor_flags = [f"--namespace={deployed.namespace}", f"--members={len(spec.ensemble.nodes)}"]
-        monitoring = stack.enter_context(monitor_ensemble(DrainHarness(cluster), folder / "client.log", *monitor_flags))
-        started_at = time.monotonic()
         context = DrainContext(
             deployed=deployed,
+            surroundings=Surroundings(deployed, folder / "requests"),
             environment=environment,
-            flags=(*POD_FLAGS, f"--timeout={timeout}s"),
-            deadline=started_at + _compute_hard_limit(spec, timeout),
+            timeout=timeout,
+            deadline=time.monotonic() + _compute_hard_limit(spec, timeout),
             folder=folder,
         )
-        drain = DRAINS[tool](context)
-        seconds = time.monotonic() - started_at
-        _save_state(cluster, folder / "after.txt")
-        deployed.make_room()
+        _save_state(context, "before.txt")
+        yield context
 
-    assert monitoring.stats is not None
-    (folder / "quorum.json").write_text(json.dumps(monitoring.stats.to_dict(), indent=1))
-    return Attempt(tool, drain, seconds, monitoring.stats)
+
+def _observe_kubectl(context: DrainContext) -> Attempt:
+    expected = len(context.deployed.spec.healthy_members)
+    return _observe("kubectl", partial(drain_with_kubectl, context), context, expected=expected, grace=context.timeout)
+
+
+def _observe(
+    tool: str, drain: Callable[[], DrainResult], context: DrainContext, *, expected: int, grace: float
+) -> Attempt:
+    """Watch a drain. If it succeeds, the `expected` number of members has `grace` seconds to serve."""
+    witness = Witness(context.deployed)
+    ledger = Ledger(witness.list_hosts)
+    with repeat_in_background(context.surroundings.step, SURROUNDINGS_INTERVAL), witness.watch():
+        with ledger.write():
+            started_at = time.monotonic()
+            result = drain()
+            seconds = time.monotonic() - started_at
+
+        serving = witness.wait_for_serving(expected, grace if result.exit_code == 0 else 0)
+        aftermath = _read_aftermath(context, len(serving))
+        _save_state(context, "after.txt")
+
+        able_members = _list_able_members(context)
+        if not able_members <= serving:
+            context.deployed.make_room()
+            serving = witness.wait_for_serving(len(able_members), 2 * context.timeout)
+        lost_znodes = ledger.find_lost(serving)
+
+    stats = compute_stats(witness.samples, len(context.deployed.spec.ensemble.nodes), NO_WRITE_STATS)
+    (context.folder / "quorum.json").write_text(json.dumps(stats.to_dict(), indent=1))
+    return Attempt(
+        tool=tool,
+        drain=result,
+        seconds=seconds,
+        aftermath=aftermath,
+        stats=stats,
+        lost_znodes=lost_znodes,
+        missing_members=able_members - serving,
+    )
+
+
+def _read_aftermath(context: DrainContext, serving: int) -> Aftermath:
+    pods = context.deployed.list_member_pods()
+    return Aftermath(
+        serving=serving,
+        pending_members={name for name, pod in pods.items() if not pod["spec"].get("nodeName")},
+        requested_nodes=context.surroundings.list_requested_nodes(),
+        added_nodes=context.surroundings.added_nodes,
+        has_changed=context.surroundings.has_changed,
+    )
+
+
+def _list_able_members(context: DrainContext) -> set[str]:
+    """Return the members that can serve once they have room: the healthy ones, unless bound to a deleted node."""
+    spec = context.deployed.spec
+    members = spec.healthy_members
+    if spec.work is not Work.REPLACE or not spec.ensemble.is_bound:
+        return set(members)
+    deleted = context.surroundings.list_requested_nodes()
+    return {name for name, node in members.items() if node not in deleted}
 
 
 def _compute_hard_limit(spec: SeedSpec, timeout: int) -> float:
     """Return the seconds for a whole drain: enough for slow progress on every node, and a wait that times out."""
-    nodes = NODES if spec.uses_ensemble_nodes else spec.drained_nodes
-    return 3 * DEADLINE * len(nodes) + 2 * timeout
+    spare_nodes = 1 if spec.uses_ensemble_nodes else 0
+    return 3 * DEADLINE * (len(spec.drained_nodes) + spare_nodes) + 2 * timeout
 
 
-def _save_state(cluster: ScenarioCluster, path: Path) -> None:
-    path.write_text(run_kubectl(cluster, "get", "nodes,pods,pdb,events", "--all-namespaces", "-o", "wide"))
+def _save_state(context: DrainContext, name: str) -> None:
+    arguments = ["get", "nodes,pods,pdb,events", "--all-namespaces", "-o", "wide"]
+    (context.folder / name).write_text(run_kubectl(context.deployed.cluster, *arguments))

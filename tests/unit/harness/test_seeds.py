@@ -1,4 +1,4 @@
-"""Tests of the generated clusters, and of the verdicts on their drains."""
+"""Tests of the generated clusters, and of the stand-ins that act on them."""
 
 from __future__ import annotations
 
@@ -8,14 +8,15 @@ from unittest import mock
 
 import pytest
 
-from tests.e2e.quorum_stats import Outage, Sample, SrvrReply, WriteStats, compute_stats
-from tests.seeds.generate import AntiAffinity, generate, sum_sizes
-from tests.seeds.runner import DrainContext
-from tests.seeds.verdict import Attempt, DrainResult, SeedResult, Verdict, describe_records
+from tests.scenarios.nodes import ZONE_LABEL
+from tests.seeds import autoscaler
+from tests.seeds.background import repeat_in_background
+from tests.seeds.drains import DrainContext
+from tests.seeds.generate import generate, restrict_to_real
+from tests.seeds.spec import AntiAffinity, Autoscaler, LateChange, Storage, Work, Workload, sum_sizes
+from tests.waiting import block_until
 
-ELECTION = Outage(begins=1, seconds=1, below_majority=1, without_leader=1, serving_before=3, epochs=1, survivors=2)
-QUORUM_LOSS = replace(ELECTION, survivors=1)
-WRITES = WriteStats(acknowledged=10, unanswered=0, longest_gap=0.1, gap_begins=0.0)
+SPECS = [generate(seed) for seed in range(500)]
 
 
 def test_seed_always_gives_same_cluster():
@@ -24,60 +25,86 @@ def test_seed_always_gives_same_cluster():
 
 
 def test_every_cluster_is_valid():
-    for spec in map(generate, range(300)):
+    for spec in SPECS:
         workloads = [spec.ensemble, *spec.apps]
         used = sum_sizes(workloads)
-        assert all(30 <= used[node] <= 85 for node in spec.zones), spec
-        assert len(spec.ensemble.nodes) in (3, 5), spec
+        assert all(30 <= used[node] <= 85 for node in spec.nodes), spec
+        assert spec.down_member != spec.leader, spec
+        if spec.work is Work.LEAVE:
+            assert len(spec.drained_nodes) == 1, spec
         for workload in workloads:
-            if workload.anti_affinity is AntiAffinity.REQUIRED:
+            if workload.anti_affinity is AntiAffinity.REQUIRED or workload.storage is Storage.HOST_PATH:
                 assert len(set(workload.nodes)) == len(workload.nodes), spec
 
 
-def test_first_eight_seeds_vary_every_subject():
-    specs = [generate(seed) for seed in range(1, 9)]
-    ensembles = [spec.ensemble for spec in specs]
-    assert {len(ensemble.nodes) for ensemble in ensembles} == {3, 5}
+def test_seeds_vary_every_subject():
+    ensembles = [spec.ensemble for spec in SPECS]
+    assert {len(spec.nodes) for spec in SPECS} == {2, 3, 4, 5, 6, 7}
+    assert {len(ensemble.nodes) for ensemble in ensembles} == {1, 3, 5}
     assert {ensemble.anti_affinity for ensemble in ensembles} == set(AntiAffinity)
-    for field in ("spread", "budget", "is_pinned"):
+    assert {ensemble.storage for ensemble in ensembles} == set(Storage) - {Storage.NONE, Storage.EMPTY_DIR}
+    assert {change for spec in SPECS for change in spec.late_changes.values()} == set(LateChange)
+    assert {spec.autoscaler for spec in SPECS} == {None, *Autoscaler}
+    assert {spec.work for spec in SPECS} == set(Work)
+    assert {spec.room_change.appears for spec in SPECS if spec.room_change} == {True, False}
+    for field in ("spread", "budget", "selects_host"):
         assert {bool(getattr(ensemble, field)) for ensemble in ensembles} == {True, False}, field
-    for field in ("round_trip", "uses_ensemble_nodes"):
-        assert {bool(getattr(spec, field)) for spec in specs} == {True, False}, field
-    assert {spec.leader for spec in specs} == {1, 2, 3, 4}
+    for field in ("round_trip", "uses_ensemble_nodes", "down_member"):
+        assert {bool(getattr(spec, field)) for spec in SPECS} == {True, False}, field
 
 
-def make_attempt(exit_code, *outages, **stats):
-    replies = {"zk-0": SrvrReply("a", "leader"), "zk-1": SrvrReply("b", "follower"), "zk-2": SrvrReply("c", "follower")}
-    healthy = compute_stats([Sample(0.0, replies), Sample(1.0, replies)], 3, WRITES)
-    return Attempt("tool", DrainResult(exit_code, ""), 1.0, replace(healthy, episodes=outages, **stats))
+def test_real_cluster_reboots_no_host_path():
+    choices = {(spec.work, spec.ensemble.storage) for spec in map(restrict_to_real, SPECS)}
+    assert (Work.REBOOT, Storage.HOST_PATH) not in choices
+    assert (Work.REBOOT, Storage.LOCAL) in choices
 
 
-VERDICTS = {
-    "an election is allowed": (make_attempt(0, ELECTION), None, Verdict.FINISHED),
-    "a new epoch does not excuse a loss of quorum": (make_attempt(0, QUORUM_LOSS), None, Verdict.UNSAFE),
-    "a stalled election": (make_attempt(0, replace(ELECTION, seconds=30)), None, Verdict.UNSAFE),
-    "an outage without an election": (make_attempt(0, replace(ELECTION, epochs=0)), None, Verdict.UNSAFE),
-    "a member never returns": (make_attempt(0, whole_since=None), None, Verdict.UNSAFE),
-    "a lost write": (make_attempt(0, writes=replace(WRITES, lost={"zk-0": ["1"]})), None, Verdict.UNSAFE),
-    "kubectl finishes what zktui refuses": (make_attempt(3), make_attempt(0, ELECTION), Verdict.ONLY_KUBECTL),
-    "kubectl finishes but loses quorum": (make_attempt(3), make_attempt(0, QUORUM_LOSS), Verdict.NEITHER),
-    "both time out": (make_attempt(1), make_attempt(1), Verdict.NEITHER),
-    "kubectl's failure does not excuse a hang": (make_attempt(None), make_attempt(1), Verdict.HUNG),
+def make_pod(app, node=None, message="0/2 nodes are available: 2 Insufficient memory."):
+    conditions = [] if node else [{"reason": "Unschedulable", "message": message}]
+    metadata = {"uid": f"{app}-{node}", "labels": {"app": app}}
+    return {"metadata": metadata, "spec": {"nodeName": node}, "status": {"conditions": conditions}}
+
+
+NEW_ZONES = {
+    "no pod waits": ([make_pod("zk", "node-1")], []),
+    "a pod waits, and its fellow is in the first zone": ([make_pod("zk", "node-1"), make_pod("zk")], ["zone-2"]),
+    "the pod selects its host": ([make_pod("bound")], []),
+    "the pod waits for its PVC": ([make_pod("zk", message="pod has unbound immediate PersistentVolumeClaims")], []),
 }
 
 
-@pytest.mark.parametrize(("zktui", "kubectl", "expected"), VERDICTS.values(), ids=VERDICTS)
-def test_verdict(zktui, kubectl, expected):
-    assert SeedResult(generate(1), zktui, kubectl).verdict is expected
+@pytest.mark.parametrize(("pods", "expected"), NEW_ZONES.values(), ids=NEW_ZONES)
+def test_autoscaler_adds_one_node_for_a_pod_that_can_use_it(monkeypatch, pods, expected):
+    monkeypatch.setattr(autoscaler, "PATIENCE", 0.0)
+    spec = replace(
+        generate(1),
+        zones={"node-1": "zone-1", "node-2": "zone-2"},
+        ensemble=Workload("zk", 10, ("node-1", "node-2")),
+        apps=(Workload("bound", 10, ("node-1",), selects_host=True),),
+    )
+    machines = mock.Mock()
+    machines.list_nodes.return_value = {"node-1": {"metadata": {"labels": {ZONE_LABEL: "zone-1"}}}}
+    machines.has_started.return_value = False
+
+    stand_in = autoscaler.AutoscalerStandIn(machines, spec)
+    stand_in.step(pods)
+    stand_in.step(pods)
+    assert [call.args[0][ZONE_LABEL] for call in machines.join.call_args_list] == expected
+
+
+def test_error_in_background_is_raised():
+    step = mock.Mock(side_effect=KeyError)
+    with pytest.raises(KeyError), repeat_in_background(step, 0.0):
+        block_until(lambda: step.called)
 
 
 def test_command_is_killed_at_hard_limit(tmp_path):
-    context = DrainContext(mock.Mock(), environment={}, flags=(), deadline=time.monotonic(), folder=tmp_path)
+    context = DrainContext(
+        deployed=mock.Mock(),
+        surroundings=mock.Mock(),
+        environment={},
+        timeout=1,
+        deadline=time.monotonic(),
+        folder=tmp_path,
+    )
     assert context.run(["sleep", "3600"], stdout=tmp_path / "out", stderr=tmp_path / "err") is None
-
-
-def test_codes_come_from_nested_findings_and_from_events():
-    finding = {"level": "warn", "code": "no-landing", "message": "", "acknowledge": False}
-    plan = {"findings": [], "nodes": [{"findings": [], "members": [{"findings": [finding]}], "others": []}]}
-    event = {"seq": 1, "time": 5.0, "kind": "failed", "text": "", "data": {"code": "timeout"}}
-    assert [line.code for line in describe_records([plan, event])] == ["warn:no-landing", "failed:timeout"]
