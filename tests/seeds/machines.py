@@ -21,8 +21,8 @@ from zktui.demo.kubelet.kubelet import NODE_NUMBER_LABEL
 
 NODES_PATH = "/api/v1/nodes"
 MAX_DEMO_NODES = 30
-REAL_SPARES = 3
-"""The real machines that wait, powered off, for a seed in which nodes join."""
+AUTOSCALER_SPARES = 3
+"""The real machines that wait, powered off, for the autoscaler."""
 
 
 class Machines(ABC):
@@ -147,5 +147,8 @@ class RealMachines(Machines):
 
 def count_real_machines(spec: SeedSpec) -> int:
     """Return how many machines a real cluster needs for this seed."""
-    has_new_nodes = spec.autoscaler is not None or spec.work is Work.REPLACE
-    return len(spec.nodes) + (REAL_SPARES if has_new_nodes else 0)
+    if spec.autoscaler:
+        return len(spec.nodes) + AUTOSCALER_SPARES
+    if spec.work is Work.REPLACE:
+        return len(spec.nodes) + 1  # so that the new node has another name
+    return len(spec.nodes)
