@@ -23,7 +23,7 @@ from zktui.clients.kube.kubeconfig.schema import _Config
 from zktui.clients.zookeeper.membership.data_dirs import _AdminConfiguration
 from zktui.config.loader import read_config
 from zktui.demo.__main__ import build_parser as build_demo_parser
-from zktui.maintenance.model.options import NO_LANDING_CODE
+from zktui.maintenance.model import options as run_options
 from zktui.maintenance.model.plan import Finding
 from zktui.operations.checks.model import Chapter
 from zktui.tui.ensemble.members import EnsemblePane
@@ -106,10 +106,11 @@ def list_finding_codes(call, constants):
 @pytest.mark.slow
 def test_literals():
     """No small sample shows all of these names, so they are collected from the source."""
-    strings, lines = set(), set()
+    strings = set()
+    lines = {f"finding code: {code}" for name, code in vars(run_options).items() if name.endswith("_CODE")}
     for file in Path(zktui.__file__).parent.rglob("*.py"):
         module = ast.parse(file.read_bytes())
-        constants = {"NO_LANDING_CODE": NO_LANDING_CODE} | read_constants(module)
+        constants = read_constants(module)
         for node in ast.walk(module):
             if isinstance(node, ast.Constant) and isinstance(node.value, str):
                 strings.add(node.value)

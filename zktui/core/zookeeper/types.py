@@ -394,10 +394,15 @@ class EnsembleConfig(Struct, frozen=True):
     def _find_candidate_ids(self, pod: Pod) -> frozenset[int]:
         """Return the id that the pod reported, or else every id that its name and its slot suggest."""
         if pod.uid in self.server_ids:
-            return frozenset((self.server_ids[pod.uid],))
+            return frozenset((self._resolve_id(self.server_ids[pod.uid]),))
         ids = self.find_ids_naming(pod)
         slot_id = self.slot_ids.get(MemberSlot.from_pod(pod))
-        return ids if slot_id is None else ids | {slot_id}
+        return ids if slot_id is None else ids | {self._resolve_id(slot_id)}
+
+    def _resolve_id(self, reported: int) -> int:
+        """A server with a single line in zoo.cfg runs in standalone mode, and reports the id 0 whatever that says."""
+        is_standalone = reported == 0 and len(self.servers) == 1
+        return self.servers[0].myid if is_standalone else reported
 
 
 def _is_active(pod: Pod) -> bool:

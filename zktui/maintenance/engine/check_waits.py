@@ -151,7 +151,8 @@ def _wait(ctx: StepContext, name: str, result: NodeCheckResult | None) -> bool:
     if 0 < limit <= ctx.now - wait.since:
         _journal_result(ctx, name, result)
         ctx.update_run(blocked=True)
-        fail_run(ctx, "check-timeout", f"--hold-timeout {format_age(limit)} expired. {wait.message}")
+        advice = f"To go on without this check, resume with --no-wait-for {result.check}"
+        fail_run(ctx, "check-timeout", f"--hold-timeout {format_age(limit)} expired. {wait.message}. {advice}")
     return True
 
 

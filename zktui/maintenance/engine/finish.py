@@ -34,7 +34,6 @@ FINAL_ELECTION_TIMEOUT = 75.0
 """Seconds that a completed run waits for LOOKING members. Their election messages back off to once a minute."""
 PROTECTION_TIMEOUT = 20.0
 """Seconds that a closing run spends on its nodes' annotations, well within the duration of its Lease."""
-_TIMEOUT_CODES = ("timeout", "check-timeout")
 _FINAL_WAIT_KEY = WaitKey(Awaited.FINAL_RECOVERY)
 
 
@@ -106,7 +105,7 @@ def close_run(ctx: StepContext, status: RunStatus, reason: str, code: str = "") 
     if ctx.state.closing is not None:
         return
 
-    if code in _TIMEOUT_CODES:
+    if code == "timeout":
         ctx.update_run(resume_flags=find_resume_flags(ctx))
     if status is not RunStatus.DONE:
         _stop_node(ctx)

@@ -72,7 +72,7 @@ def _find_outlook_after_deletion(pod: Pod, state: SchedulingState, drain: Drain,
     node = drain.node
     if is_bound:
         # The loss of a local volume has its own acknowledgment, and its own repair.
-        has_local_volume = bool(list_local_claims(pod, node, state))
+        has_local_volume = bool(list_local_claims(state.build_successor(pod), node, state))
         obstacle = None if has_local_volume else f"its template names {node.name}, which the run deletes"
         return Outlook(PendingUntil.REPLACEMENT, is_bound, obstacle)
 

@@ -52,8 +52,8 @@ from zktui.maintenance.snapshot.member_queries import (
 from zktui.maintenance.snapshot.paths import list_due_in_scope, try_paths
 from zktui.maintenance.snapshot.permissions import read_permissions
 from zktui.maintenance.snapshot.placement import may_preempt
-from zktui.maintenance.snapshot.revisions import read_revisions
 from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE, RestartFacts, refresh_addresses, refresh_storage
+from zktui.maintenance.snapshot.revisions import read_revisions
 from zktui.maintenance.snapshot.scope import CheckScope, SnapshotScope
 from zktui.util.structs import replace
 

@@ -18,7 +18,8 @@ def is_bound_to_node(pod: Pod, node: Node, state: SchedulingState) -> bool:
     Room, cordons, taints and anti-affinity can change at any time, and a node with the same labels can join. Only a
     required rule or a volume that names this single node is binding.
     """
-    return _is_bound_by_rule(pod, node) or bool(list_local_claims(pod, node, state))
+    successor = state.build_successor(pod)
+    return _is_bound_by_rule(successor, node) or bool(list_local_claims(successor, node, state))
 
 
 def _is_bound_by_rule(pod: Pod, node: Node) -> bool:
@@ -62,7 +63,7 @@ def find_return_obstacle(pod: Pod, node: Node, state: SchedulingState) -> str | 
     A running pod ignores the taints and labels that came after it. A node that is NotReady, and a volume that could not
     be read, have findings of their own.
     """
-    if node.ready is not True or unknown_volume_reason(pod, state):
+    if node.ready is not True or unknown_volume_reason(state.build_successor(pod), state):
         return None
     nodes = {**state.nodes, node.name: replace(node, unschedulable=False)}
     placement = find_placement(pod, replace(state, nodes=nodes, drained_node=""))

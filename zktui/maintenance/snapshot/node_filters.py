@@ -91,6 +91,16 @@ def volume_binding_reason(pod: Pod, node: Node, state: SchedulingState) -> str:
     return ""
 
 
+def has_node_volume(pod: Pod, state: SchedulingState) -> bool:
+    """Return whether a volume of the pod requires more of a node than its zone or region, as a local disk does."""
+    for claim in pod.spec.claims:
+        volume = state.volumes.get((pod.namespace, claim))
+        terms = volume.node_affinity if volume is not None else None
+        if any(not requirement.key.endswith(("zone", "region")) for term in terms or () for requirement in term):
+            return True
+    return False
+
+
 def can_mount_volume(volume: PersistentVolume, node: Node) -> bool:
     """Return whether the volume's node affinity and its zone and region labels allow mounting it on this node.
 

@@ -17,6 +17,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.node_filters import (
     capacity_reason,
     get_csi_volumes,
+    has_node_volume,
     node_affinity_reason,
     node_state_reason,
     taint_reason,
@@ -48,7 +49,7 @@ def find_placement(pod: Pod, state: SchedulingState, *, preempts: bool = True) -
         rejections = [(name, reason) for name, reason in rejections if name not in feasible]
 
     mountable = [node.name for node in state.nodes.values() if not volume_binding_reason(pod, node, state)]
-    pinned = bool(state.drained_node) and mountable == [state.drained_node]
+    pinned = bool(state.drained_node) and mountable == [state.drained_node] and has_node_volume(pod, state)
     caveat = _uncertainty_reason(pod, state) if feasible else _unread_reason(pod, rejections, state)
     return Placement(nodes=tuple(feasible), rejections=tuple(rejections), pinned=pinned, caveat=caveat)
 

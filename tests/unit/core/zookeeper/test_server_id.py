@@ -33,6 +33,11 @@ def resolve_ids(config: EnsembleConfig, pods: Sequence[Pod]) -> list[int | None]
     return [member.myid for member in assemble_members(pods, {}, config)]
 
 
+def test_standalone_server_is_the_only_one_of_its_zoo_cfg_although_it_reports_id_0() -> None:
+    assert resolve_ids(replace(make_config(1), server_ids={"uid-zk-0": 0}), PODS[:1]) == [1]
+    assert resolve_ids(replace(make_config(3), server_ids={"uid-zk-0": 0}), PODS[:1]) == [None]
+
+
 def test_reported_server_id_takes_precedence_over_host_name() -> None:
     config = replace(SERVICE_CONFIG, server_ids=REPORTED_IDS)
     assert resolve_ids(config, PODS) == [1, 2, 3]

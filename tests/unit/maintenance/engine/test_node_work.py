@@ -433,15 +433,15 @@ async def test_replaced_waits_for_the_deletion_and_for_the_member(tmp_path):
     assert not any("node-9" in call for call in harness.cluster.calls)
 
 
-async def test_next_member_waits_for_a_node_even_without_the_capacity_check(tmp_path):
-    harness = make_work_harness(tmp_path, reboots=False)
+async def test_member_waits_for_the_room_that_the_plan_expected_even_without_the_capacity_check(tmp_path):
+    harness = make_work_harness(tmp_path, reboots=False, spare_nodes=2)
     engine = await start_run(
         harness, ("node-4", "node-2"), replace(REPLACE, no_wait_for=frozenset({NodeCheck.CAPACITY}))
     )
     await wait_for_command(harness)
     harness.world.delete_node("node-4", replaced=False)
+    harness.world.delete_node("node-5", replaced=False)
     await advance_time(harness, 20)
-    assert not engine.run.blocked_gates
     assert [gate.name for gate in engine.run.gates if not gate.is_open] == [GateName.SCHEDULABLE]
     assert not is_cordoned(harness, "node-2")
     harness.world.nodes["node-9"] = SimNode("node-9", "node-999")

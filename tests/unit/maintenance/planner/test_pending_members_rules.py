@@ -3,7 +3,17 @@
 from msgspec.structs import replace
 
 from tests.tables import for_each, row
-from tests.unit.maintenance.cases import FIVE, MEMBER_SPEC, THREE, bind_to, crash, plan_drain, summarize
+from tests.unit.maintenance.cases import (
+    FIVE,
+    MEMBER_SPEC,
+    ONE,
+    THREE,
+    bind_to,
+    crash,
+    plan_drain,
+    summarize,
+    with_claim,
+)
 from zktui.cli.handlers.maintain import format_plan
 from zktui.core.kube.objects import PodSpec, Taint
 from zktui.maintenance.engine import node_steps
@@ -141,6 +151,21 @@ def test_review_promises_no_uncordon_of_a_cordon_by_hand():
 def test_room_after_the_spare_node_is_done(case, expected):
     (member,) = plan_drain(case, "node-1", "node-4").nodes[1].members
     assert member.placement.destinations == expected
+
+
+@for_each(
+    {
+        "any node can mount it": (None, False),
+        "it is a disk of the zone": (bind_to("a", key="topology.ebs.csi.aws.com/zone"), False),
+        "it is a local disk": (bind_to("node-1"), True),
+        "it is a local disk with an id of its driver": (bind_to("7", key="openebs.io/nodeid"), True),
+    }
+)
+def test_volume_is_pinned_to_the_last_node_only_if(case, expected):
+    labels = {"topology.ebs.csi.aws.com/zone": "a", "openebs.io/nodeid": "7"}
+    cluster = with_claim(ONE.node(labels=labels), node_affinity=case).remove("node-2")
+    (member,) = plan_drain(cluster, "node-1").nodes[0].members
+    assert member.placement.pinned is expected
 
 
 def test_crashed_member_is_not_expected_to_recover():

@@ -251,6 +251,7 @@ class HttpKubeClient:
 
     async def get_revision_template(self, namespace: str, name: str) -> Reply[PodTemplate]:
         return await self._get(REVISION_TEMPLATES, namespace, name)
+
     async def get_service(self, namespace: str, name: str) -> Reply[Unstructured]:
         path = build_path(SERVICES, namespace, name)
         return await self._read(lambda budget: self._transport.get(path, decode_document, retry_budget=budget))
