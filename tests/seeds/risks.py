@@ -21,7 +21,7 @@ def has_risk_come_true(code: str, attempt: Attempt) -> bool:
     is_blocked = attempt.drain.exit_code == EXIT_BLOCKED
     match kind:
         case "no-return":
-            return is_blocked and name in pending
+            return failure in (TIMEOUT, GIVEN_BACK) and name in pending
         case "new-node" | "two-waiting":
             return is_blocked and failure == GIVEN_BACK and not attempt.aftermath.added_nodes
         case "replace-local-volume":

@@ -61,6 +61,10 @@ def can_leave_node(snapshot: ClusterSnapshot, pod: Pod) -> bool:
     return node is None or not is_bound_to_node(pod, node, build_scheduling_state(snapshot))
 
 
+def can_leave_host_path(snapshot: ClusterSnapshot, pod: Pod) -> bool:
+    return bool(pod.spec.host_paths) and can_leave_node(snapshot, pod)
+
+
 def is_on_host_path(volatile: Collection[VolatileDir]) -> bool:
     """Return whether these directories would all survive if the pod returned to its node."""
     return bool(volatile) and all(directory.storage.kind is VolumeKind.HOST_PATH for directory in volatile)

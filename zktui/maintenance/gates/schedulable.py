@@ -279,7 +279,7 @@ def check_volatile_data(
     """
     name = GateName.SCHEDULABLE
     at = snapshot.nodes.at
-    leaves_node = data_loss.can_leave_node(snapshot, pod)
+    leaves_node = data_loss.can_leave_host_path(snapshot, pod)
     loses_node = options.until is Until.REPLACED
     loss_reason = data_loss.data_loss_reason(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
     if loss_reason:

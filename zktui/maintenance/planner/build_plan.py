@@ -16,7 +16,7 @@ from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.types import Ensemble, ServerRole
 from zktui.maintenance.gates.autoscalers import has_autoscaler_sign
 from zktui.maintenance.gates.capacity_check import is_replacement_awaited
-from zktui.maintenance.gates.data_loss import can_leave_node, find_volatile_data, is_on_host_path, is_only_copy
+from zktui.maintenance.gates.data_loss import can_leave_host_path, find_volatile_data, is_on_host_path, is_only_copy
 from zktui.maintenance.gates.down_ensembles import find_down_stop, is_ensemble_down, is_stopped_without_quorum
 from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
 from zktui.maintenance.gates.foreign_disruptions import list_waived_nodes
@@ -381,9 +381,8 @@ class _NodePlanBuilder:
 def _loses_data_elsewhere(snapshot: ClusterSnapshot, move: SimulatedMove) -> bool:
     """Return whether another node would cost the member the only copy of the data, so that no advice may add one."""
     pod = move.member.pod
-    if not is_on_host_path(find_volatile_data(snapshot, move.ensemble, pod, leaves_node=True)):
-        return False
-    return is_only_copy(snapshot, move.ensemble, pod) and can_leave_node(snapshot, pod)
+    volatile = find_volatile_data(snapshot, move.ensemble, pod, leaves_node=can_leave_host_path(snapshot, pod))
+    return is_on_host_path(volatile) and is_only_copy(snapshot, move.ensemble, pod)
 
 
 def _explain_missing_node(name: str, observation: Observation[Node] | None) -> Finding:
