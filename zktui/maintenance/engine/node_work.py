@@ -243,6 +243,8 @@ def _describe_completion(ctx: StepContext) -> str:
             health = ctx.node.health
             upgrades = describe_versions(health.before, health.after, only_changed=True) if health is not None else ()
             return ", ".join((f"{name} has been rebooted", *upgrades))
+        case Until.REPLACED if any(pod.member and pod.step.is_down for pod in ctx.node.pods):
+            return f"{name} has been deleted"
         case Until.REPLACED:
             return f"{name} has been deleted, and no member is waiting for a node"
 

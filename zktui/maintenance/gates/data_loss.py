@@ -12,7 +12,8 @@ from zktui.core.discovery.data_volumes import VolatileDir, VolumeKind, find_vola
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, Node, Pod, PodKey
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Ensemble, Member, ServerMode, ServerRole
-from zktui.maintenance.model.options import Options
+from zktui.maintenance.gates.foreign_disruptions import find_termination_taint
+from zktui.maintenance.model.options import Options, Until
 from zktui.maintenance.model.plan import Finding, FindingLevel, PlannedMember
 from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -59,6 +60,11 @@ def can_leave_node(snapshot: ClusterSnapshot, pod: Pod) -> bool:
     """Return whether a drain can bring the member to another node, even if none has room for it now."""
     node = snapshot.find_any_node(pod.node).value
     return node is None or not is_bound_to_node(pod, node, build_scheduling_state(snapshot))
+
+
+def is_node_removed(snapshot: ClusterSnapshot, pod: Pod, options: Options) -> bool:
+    """Return whether the member's node is deleted after its drain, by the run or by the program that has tainted it."""
+    return options.until is Until.REPLACED or find_termination_taint(snapshot, pod.node) is not None
 
 
 def can_leave_host_path(snapshot: ClusterSnapshot, pod: Pod) -> bool:

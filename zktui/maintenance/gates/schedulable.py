@@ -11,7 +11,7 @@ from zktui.maintenance.gates import data_loss
 from zktui.maintenance.gates.down_ensembles import is_eviction_acknowledged
 from zktui.maintenance.gates.outlook import Drain, Outlook, find_outlook, format_no_return_code
 from zktui.maintenance.gates.phrases import describe_pending_until, describe_stale
-from zktui.maintenance.model.options import NEW_NODE_CODE, NO_LANDING_CODE, Options, Until
+from zktui.maintenance.model.options import NEW_NODE_CODE, NO_LANDING_CODE, Options
 from zktui.maintenance.model.plan import (
     Action,
     ActionKind,
@@ -280,7 +280,7 @@ def check_volatile_data(
     name = GateName.SCHEDULABLE
     at = snapshot.nodes.at
     leaves_node = data_loss.can_leave_host_path(snapshot, pod)
-    loses_node = options.until is Until.REPLACED
+    loses_node = data_loss.is_node_removed(snapshot, pod, options)
     loss_reason = data_loss.data_loss_reason(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
     if loss_reason:
         if data_loss.is_loss_accepted(snapshot, ensemble, pod, options, planned):

@@ -179,8 +179,15 @@ def _find_closed_member_gate(
     # Evidence is evaluated as of the snapshot's start. The run reads everything again before it evicts.
     gates = evaluate_gates(snapshot, request, snapshot.at)
     closed = [gate for gate in gates if not gate.is_open]
-    # A threat to the quorum is reported first, because it also explains why the PDB allows no disruption.
-    return min(closed, key=lambda gate: gate.name is not GateName.QUORUM, default=None)
+    return min(closed, key=_rank_closed_gate, default=None)
+
+
+def _rank_closed_gate(gate: Gate) -> tuple[bool, bool]:
+    """Rank last a gate that a flag would open, so that the flag is offered only if it is enough.
+
+    Of the others, a threat to the quorum comes first, because it also explains why the PDB allows no disruption.
+    """
+    return bool(gate.resume_flags), gate.name is not GateName.QUORUM
 
 
 def _assume_leases(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> ClusterSnapshot:

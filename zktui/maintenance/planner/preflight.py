@@ -287,7 +287,7 @@ def check_member(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member, 
 def check_member_data(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, options: Options) -> Iterator[Finding]:
     """Report what the eviction does to the member's data."""
     leaves_node = data_loss.can_leave_host_path(snapshot, pod)
-    loses_node = options.until is Until.REPLACED
+    loses_node = data_loss.is_node_removed(snapshot, pod, options)
     volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
     loss = data_loss.check_data_loss(
         snapshot, ensemble, pod, options.acknowledged, leaves_node=leaves_node, loses_node=loses_node

@@ -1,7 +1,7 @@
 """What the acknowledgment of a node's termination taint waives."""
 
 from tests.tables import for_each
-from tests.unit.maintenance.cases import THREE, plan_drain, summarize
+from tests.unit.maintenance.cases import ONE, THREE, bind_to, plan_drain, summarize, with_claim
 from zktui.core.kube.objects import Taint
 from zktui.maintenance.engine import node_steps, pause
 from zktui.maintenance.model.run import NodeStep
@@ -40,6 +40,13 @@ def test_code_is_offered_only_if_it_helps():
     assert [finding.code for finding in plan_drain(EXPIRED, "node-1").unacknowledged] == ["terminating-node:node-1"]
     assert not plan_drain(EXPIRED, "node-3").unacknowledged
     assert not plan_drain(THREE.node(taints=(KARPENTER, OUT_OF_SERVICE)), "node-1").unacknowledged
+
+
+def test_only_copy_on_a_local_volume_is_lost_with_the_node():
+    case = waive(with_claim(ONE, bind_to("node-1")), "node-1").given(accept_outage=True)
+    assert plan_drain(case, "node-1").can_start
+    stops = plan_drain(case.node(taints=(KARPENTER,)), "node-1").stops
+    assert "data-loss:default/zk-0" in [stop.code for stop in stops]
 
 
 def test_node_is_drained_first_even_with_the_leader():

@@ -168,6 +168,12 @@ def test_volume_is_pinned_to_the_last_node_only_if(case, expected):
     assert member.placement.pinned is expected
 
 
+def test_spare_is_offered_only_if_the_pdb_would_allow_the_eviction():
+    case = FIVE.down("zk-4")
+    assert "--spare 0" in plan_drain(case, "node-1").closed_gate.remedy
+    assert "--spare" not in plan_drain(case.budget(disruptions_allowed=0), "node-1").closed_gate.remedy
+
+
 def test_crashed_member_is_not_expected_to_recover():
     case = crash(THREE).budget(disruptions_allowed=0, current_healthy=2)
     plan = plan_drain(case, "node-1")
