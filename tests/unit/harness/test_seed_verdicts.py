@@ -103,7 +103,7 @@ def refused(kubectl, *, offered_a_way=False):
 
 
 GIVEN_BACK = make_attempt(3, failure="node-given-back")
-STAYS_PENDING = make_attempt(3, serving=2, pending_members={"zk-0"})
+STAYS_PENDING = make_attempt(1, failure="timeout", serving=2, pending_members={"zk-0"})
 VERDICTS = {
     Verdict.FINISHED: {
         "an election is allowed": ran(make_attempt(0, ELECTION)),

@@ -26,14 +26,20 @@ class Drain(Struct, frozen=True):
     """The ensemble's other members that have yet to leave the node. They cannot while this one is Pending."""
 
 
+class ReturnObstacle(Struct, frozen=True):
+    """Why a member could not return to its own node, or go to that node's replacement. Both fields are clauses."""
+
+    reason: str
+    remedy: str
+
+
 class Outlook(Struct, frozen=True):
     """How the wait of a Pending member ends."""
 
     until: PendingUntil
     is_bound: bool
     """Whether it can never run on another node."""
-    obstacle: str | None = None
-    """A clause on why it could not return to its own node, or go to that node's replacement."""
+    obstacle: ReturnObstacle | None = None
     code: str | None = None
     """The acknowledgment that a wait for a new node needs, unless an autoscaler is known to add one."""
 
@@ -72,8 +78,9 @@ def _find_outlook_after_deletion(pod: Pod, state: SchedulingState, drain: Drain,
     node = drain.node
     if is_bound:
         # The loss of a local volume has its own acknowledgment, and its own repair.
-        has_local_volume = bool(list_local_claims(state.build_successor(pod), node, state))
-        obstacle = None if has_local_volume else f"its template names {node.name}, which the run deletes"
+        if list_local_claims(state.build_successor(pod), node, state):
+            return Outlook(PendingUntil.REPLACEMENT, is_bound)
+        obstacle = ReturnObstacle(f"its template names {node.name}, which the run deletes", "remove that rule")
         return Outlook(PendingUntil.REPLACEMENT, is_bound, obstacle)
 
     prefers_new_node = _is_new_node_expected(drain) and not drain.has_foreign_cordon
@@ -89,12 +96,16 @@ def _is_new_node_expected(drain: Drain) -> bool:
     return is_karpenter_node(drain.node) or NEW_NODE_CODE in drain.options.acknowledged
 
 
-def _find_give_back_obstacle(pod: Pod, state: SchedulingState, drain: Drain) -> str | None:
+def _find_give_back_obstacle(pod: Pod, state: SchedulingState, drain: Drain) -> ReturnObstacle | None:
     if drain.has_foreign_cordon:
-        return f"{drain.node.name} was cordoned before the run, so zktui does not uncordon it"
+        name = drain.node.name
+        reason = f"zktui does not uncordon {name}, which was cordoned before the run"
+        return ReturnObstacle(reason, f"uncordon {name} first if nobody is working on it")
     return _find_scheduler_obstacle(pod, drain.node, state)
 
 
-def _find_scheduler_obstacle(pod: Pod, node: Node, state: SchedulingState) -> str | None:
+def _find_scheduler_obstacle(pod: Pod, node: Node, state: SchedulingState) -> ReturnObstacle | None:
     reason = find_return_obstacle(pod, node, state)
-    return f"{node.name} would not take it back ({reason})" if reason is not None else None
+    if reason is None:
+        return None
+    return ReturnObstacle(f"{node.name} would not take it back ({reason})", f"make {node.name} accept the pod")

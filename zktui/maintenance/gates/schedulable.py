@@ -175,7 +175,7 @@ def _check_new_node(member: _UnplacedMember) -> Gate:
     elif fellows:
         evidence += f", and {summarize_names(fellows)} cannot leave while it is Pending"
     if outlook.obstacle is not None:
-        evidence += f". {outlook.obstacle}"
+        evidence += f". {outlook.obstacle.reason}"
 
     consequence = "until a node joins"
     if not member.placement.is_known or (fellows and not outlook.can_move_on):
@@ -195,7 +195,7 @@ def _check_own_node(member: _UnplacedMember, landing: LandingInput) -> Gate:
     wait = describe_pending_until(outlook.until, node)
 
     if outlook.obstacle is not None:
-        evidence = f"No other node fits {pod}, and {outlook.obstacle}"
+        evidence = f"No other node fits {pod}, and {outlook.obstacle.reason}"
         if codes := member.list_missing_codes():
             return member.close_gate(evidence, "until a node fits it", *codes)
         return member.open_gate(f"{evidence} (acknowledged)")

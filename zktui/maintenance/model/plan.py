@@ -320,6 +320,8 @@ class Plan(Struct, frozen=True):
     def node_checks(self) -> tuple[NodeCheck, ...]:
         """The node checks that apply to any of these nodes."""
         has_uncordon = self.options.hold.kind is not HoldKind.LEAVE or len(self.nodes) > 1
+        if not self.options.has_work and all(node.was_cordoned for node in self.nodes):
+            has_uncordon = False
         checks = self.options.node_checks
         if not has_uncordon:
             checks = tuple(check for check in checks if check.spec.phase is not CheckPhase.BEFORE_UNCORDON)

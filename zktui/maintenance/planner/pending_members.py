@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from zktui.maintenance.gates.outlook import Outlook, format_no_return_code
+from zktui.maintenance.gates.outlook import Outlook, ReturnObstacle, format_no_return_code
 from zktui.maintenance.gates.phrases import describe_pending_until
 from zktui.maintenance.model.options import NEW_NODE_CODE, NO_LANDING_CODE, TWO_WAITING_CODE, NodeCheck, Options
 from zktui.maintenance.model.plan import Finding, FindingLevel, PendingUntil
@@ -19,7 +19,7 @@ def explain_pending(
     if move.fellows:
         return  # `explain_shared_wait` has one finding for them all.
     if outlook.obstacle is not None:
-        yield _explain_no_return(move, outlook, options, loses_data_elsewhere=loses_data_elsewhere)
+        yield _explain_no_return(move, outlook, outlook.obstacle, options, loses_data_elsewhere=loses_data_elsewhere)
 
     if outlook.until is PendingUntil.NEW_NODE:
         yield _explain_new_node(node, move, outlook, options)
@@ -28,19 +28,15 @@ def explain_pending(
 
 
 def _explain_no_return(
-    move: SimulatedMove, outlook: Outlook, options: Options, *, loses_data_elsewhere: bool
+    move: SimulatedMove, outlook: Outlook, obstacle: ReturnObstacle, options: Options, *, loses_data_elsewhere: bool
 ) -> Finding:
     pod = move.member.pod
     is_certain = move.placement.is_known and not move.is_displaced
     fit = "No other node fits it" if is_certain else "It may fit on no other node"
     verb = "would" if is_certain and outlook.until is not PendingUntil.NEW_NODE else "could"
-    text = f"{pod.name} {verb} stay down (Pending). {fit}, and {outlook.obstacle}"
+    text = f"{pod.name} {verb} stay down (Pending). {fit}, and {obstacle.reason}"
 
-    advice = "make its node accept the pod"
-    if move.has_foreign_cordon:
-        advice = "if nobody is working on the node, uncordon it before the run"
-    elif outlook.is_bound and outlook.until is PendingUntil.REPLACEMENT:
-        advice = "remove that rule from the template"
+    advice = obstacle.remedy
     if not outlook.is_bound and not loses_data_elsewhere:
         advice = f"add a node that fits the pod, or {advice}"
     return _require_acknowledgment(text, advice, format_no_return_code(pod), options)
@@ -127,13 +123,13 @@ def _describe_shared_wait(node: str, pending: Sequence[SimulatedMove]) -> str:
 def _refuse_drain(node: str, situation: str, move: SimulatedMove, outlook: Outlook) -> Finding:
     """Return the stop that no acknowledgment lifts."""
     rule = f"zktui cannot drain {node}, because a member must rejoin before the next one leaves"
-    if outlook.is_bound:
-        pods = join_names((move.member.pod.name, *move.fellows))
-        text = f"{rule}. {pods} are bound to that node, and would be down together"
-        remedy = f"move {move.member.pod.name} to another node first, with new storage if its volume is local"
+    pod = move.member.pod.name
+    if outlook.is_bound or outlook.obstacle is None:
+        text = f"{rule}. {join_names((pod, *move.fellows))} are bound to that node, and would be down together"
+        remedy = f"move {pod} to another node first, with new storage if its volume is local"
     else:
-        text = f"{rule}. {situation}. If no new node came, {move.member.pod.name} would stay down: {outlook.obstacle}"
-        remedy = "add or uncordon a node that fits"
+        text = f"{rule}. {situation}. If no new node came, {pod} would stay down: {outlook.obstacle.reason}"
+        remedy = f"add a node that fits, or {outlook.obstacle.remedy}"
     return Finding(FindingLevel.STOP, text, remedy, TWO_WAITING_CODE)
 
 

@@ -144,8 +144,6 @@ def _build_final_headline(run: Run, facts: ClusterFacts) -> Headline:
         return Headline(Severity.WAITING, "!", "DONE", f"{counts}.{problems}{cordoned}")
     if cordoned:
         return Headline(Severity.SAFE, "✔", "DONE", f"{counts}.{cordoned}")
-    if kept := [node.name for node in run.plan.nodes if node.was_cordoned]:
-        return Headline(Severity.SAFE, "✔", "DONE", f"{counts}. Cordoned before the run: {summarize_names(kept, 2)}.")
     return Headline(Severity.SAFE, "✔", "DONE", f"{counts}, all uncordoned.")
 
 
