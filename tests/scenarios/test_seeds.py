@@ -20,6 +20,10 @@ from tests.seeds.verdict import Verdict
 KEPT_SEEDS = [
     pytest.param(973, id="pinned-members-on-full-nodes"),
     pytest.param(754, id="ensemble-nodes-without-pdb"),
+    pytest.param(18, id="karpenter-adds-a-node"),
+    pytest.param(71, id="node-that-karpenter-has-tainted"),
+    pytest.param(11, id="member-already-crash-looping"),
+    pytest.param(728, id="only-copy-on-a-host-path"),
     pytest.param(620, id="five-members-spread-by-zone", marks=pytest.mark.real),
 ]
 

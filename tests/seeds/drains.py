@@ -18,7 +18,7 @@ from tests.seeds.attempt import DrainResult
 from tests.seeds.deploy import DeployedSeed
 from tests.seeds.plans import Plan
 from tests.seeds.records import describe_records
-from tests.seeds.spec import LateChange, Work
+from tests.seeds.spec import Autoscaler, LateChange, SeedSpec, Work
 from tests.seeds.surroundings import Surroundings
 
 # Only the real cluster caches DNS records, and --dwell would turn off a wait that is necessary there.
@@ -94,10 +94,18 @@ def drain_with_zktui(context: DrainContext, accepted: Sequence[str]) -> DrainRes
     )
 
 
+def _has_unknown_autoscaler(spec: SeedSpec) -> bool:
+    """Return whether the run would wait for a replacement node, although only the user can know that none comes."""
+    has_next_node = spec.uses_ensemble_nodes or len(spec.drained_nodes) > 1
+    return spec.work is Work.REPLACE and spec.autoscaler is Autoscaler.UNLABELED and has_next_node
+
+
 def _list_arguments(context: DrainContext, accepted: Sequence[str]) -> list[str]:
     spec = context.deployed.spec
     arguments = ["-n", context.deployed.namespace, "maintain", *spec.selection, "--yes", *context.flags, *DWELL_FLAGS]
     arguments += WORK_FLAGS.get(spec.work, ())
+    if _has_unknown_autoscaler(spec):
+        arguments.append("--no-wait-for=capacity")
     if spec.work.has_command:
         arguments += [f"--exec={context.surroundings.command}", f"--hold-timeout={context.timeout}s"]
     return [*arguments, *accepted]

@@ -110,4 +110,4 @@ def _advise_on_node_checks(plan: Plan) -> Iterator[Paragraph]:
     if off := [check for check in NodeCheck if check in plan.options.no_wait_for]:
         yield Paragraph(Styled(f"It does not wait for {join_names(off, conjunction='or')}.", TextStyle.WARNING))
     if any(node.needs_replacement for node in plan.nodes[:-1]):
-        yield Paragraph("Each deleted node needs a new one. To move to an existing pool, add --no-wait-for capacity.")
+        yield Paragraph("It waits for a new node after each deletion. If none will come, add --no-wait-for capacity.")
