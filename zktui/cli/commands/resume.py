@@ -14,6 +14,7 @@ from zktui.cli.arguments import (
     parse_exec,
     parse_hold,
     parse_node_check,
+    parse_non_negative_int,
     parse_until,
 )
 from zktui.cli.commands.maintain import add_option
@@ -29,14 +30,14 @@ EXAMPLES = (
     "--hold leave  # Leave drained nodes cordoned",
     "--exec 'ssh {node} sudo reboot' --hold-timeout 1h  # Change the command and its timeout",
 )
-WAIT_ENDING_FIELDS = (
-    "spare",
+SHARED_FIELDS = (
     "accept_outage",
     "force",
     "delete_emptydir_data",
     "ignore_daemonsets",
     "skip_wait_for_delete_timeout",
 )
+"""The options of `zktui maintain` that a resume can add, to end a wait."""
 
 
 def add_flags(parser: Parser) -> None:
@@ -61,9 +62,10 @@ def add_flags(parser: Parser) -> None:
     add_acknowledge_flag(parser)
 
     group = parser.add_argument_group("options that end a wait")
-    for field in WAIT_ENDING_FIELDS:
+    group.add_argument("--spare", type=parse_non_negative_int, metavar="VOTERS", help="override the run's --spare")
+    for field in SHARED_FIELDS:
         add_option(group, OPTION_SPECS_BY_FIELD[field])
-    parser.set_defaults(**dict.fromkeys(WAIT_ENDING_FIELDS))
+    parser.set_defaults(**dict.fromkeys(SHARED_FIELDS))
 
 
 def add_takeover_flags(parser: Parser, hold_help: str) -> None:
@@ -107,7 +109,8 @@ def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool
             timeout=args.timeout,
             no_wait_for=frozenset(args.no_wait_for),
             acknowledged=frozenset(args.acknowledged),
-            **{field: getattr(args, field) for field in WAIT_ENDING_FIELDS},
+            spare=args.spare,
+            **{field: getattr(args, field) for field in SHARED_FIELDS},
         )
     request = ResumeRequest(
         run=args.take_over or args.run,
