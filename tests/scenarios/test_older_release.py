@@ -1,4 +1,4 @@
-"""Earlier releases, run on the Leases and journals that this version leaves."""
+"""Earlier releases, run on the Leases and journals that this version leaves, and the reverse."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ from tests.release import (
 )
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, run_command
-from tests.scenarios.node_work import EmptyNode, decode_state, read_state, run_pinned_workload, uncordon
+from tests.scenarios.node_work import EmptyNode, decode_state, is_cordoned, read_state, run_pinned_workload, uncordon
 from tests.scenarios.runs import kill, kill_during_hold, start_maintenance
-from tests.scenarios.waits import LEASE_PATH, LEASES_PATH
+from tests.scenarios.waits import LEASE_PATH, LEASES_PATH, wait_for_healthy
 
 pytestmark = pytest.mark.no_nodes
 
@@ -172,3 +172,14 @@ def test_release_resumes_run_without_exec_or_until(
 
     result = release("resume", "--yes", "--hold", "0")
     assert (result.code, empty_node.is_cordoned) == (0, False), result
+
+
+def test_resumes_run_of_last_release(sources: dict[str, Path], cluster: ScenarioCluster, api: RawApiClient) -> None:
+    node = wait_for_healthy(cluster)["members"][0]["node"]
+    with start_maintenance(cluster, node, "--hold", "600", **build_import_env(sources[RELEASE])) as process:
+        kill_during_hold(cluster, api, process, "")
+    assert is_cordoned(api, node)
+
+    result = cluster.zktui("resume", "--yes", "--hold", "0")
+    assert result.code == 0, result
+    wait_for_healthy(cluster)
