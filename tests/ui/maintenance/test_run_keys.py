@@ -279,3 +279,15 @@ def test_events_and_log_lines_are_in_time_order_and_start_with_the_run():
     activity = pod_activity.PodActivity(STATES["scheduled"]().node.pods[-1].key, events, log)
     rows = pod_activity.build_rows(activity, 1000.4, 80, 10, ShortNames())
     assert [row.head.plain.split()[-1] for row in rows] == ["first", "second", "third", "fourth"]
+
+
+async def test_footer_promises_no_uncordon_of_a_node_that_the_user_cordoned(tmp_path):
+    run = STATES["hold"]()
+    nodes = tuple(replace(node, cordoned_by_us=False) for node in run.nodes)
+    planned = tuple(replace(node, was_cordoned=True) for node in run.plan.nodes)
+    async with open_run(tmp_path, replace(run, nodes=nodes, plan=replace(run.plan, nodes=planned))) as wizard:
+        offered = wizard.app.screen.active_bindings["u"].binding.description
+        await wizard.press("u")
+
+        assert offered == "End hold"
+        assert [command.kind for command in wizard.engine.commands] == [CommandKind.UNCORDON]

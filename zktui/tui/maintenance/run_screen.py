@@ -56,7 +56,7 @@ ACTIVITY_INTERVAL = 2.0
 """The seconds between two reads of the moving pod's Events and log."""
 PANE_KEYS = Binding.Group("Panes")
 PANE_LABELS = ("Overview", "Nodes", "PDB", "Journal", "Output")
-RUN_ACTIONS = ("pause", "resume", "uncordon", "remediate", "skip", "note", "abort", "back", "close", "report", "reopen")
+RUN_ACTIONS = ("pause", "resume", "remediate", "skip", "note", "abort", "back", "close", "report", "reopen")
 FINISH_TIMEOUT = 10.0
 """Seconds to wait for an ended run to record its totals and close its journal."""
 
@@ -89,6 +89,7 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
     """`u` releases a hold without a dialog, and a held key can start to repeat after `key_guard` has opened."""
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("u", "uncordon", "Uncordon"),
+        Binding("u", "end_hold", "End hold"),
         Binding("f", "remediate", "Fix"),
         Binding("o", "override", "Override"),
         *(Binding(key, f"choose('{choice}')", label.capitalize()) for choice, (key, label) in CHOICE_KEYS.items()),
@@ -271,6 +272,10 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
             # Each of these keys has two bindings. The footer omits the one that applies during a routine wait.
             is_unlisted = action == "unlisted"
             return is_offered and is_unlisted == offers.is_routine
+        if action in ("uncordon", "end_hold"):
+            # The user's own cordon outlasts the hold, so the footer must not promise an uncordon.
+            offers = self._find_offers()
+            return "uncordon" in offers.actions and offers.keeps_cordon == (action == "end_hold")
         if action in RUN_ACTIONS:
             return action in self._find_offers().actions
         if action == "tab" and parameters[0] == "output":
@@ -304,6 +309,9 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
     def action_resume(self) -> None:
         if self._admit_press():
             self._send(RunCommand(CommandKind.RESUME))
+
+    def action_end_hold(self) -> None:
+        self.action_uncordon()
 
     def action_uncordon(self) -> None:
         """Uncordon the held node. After a confirmation, uncordon a node that blocks the run or that it left behind."""

@@ -35,6 +35,8 @@ class Offers(Struct, frozen=True):
     choices: tuple[WorkChoice, ...] = ()
     is_routine: bool = False
     """Whether the run is in a wait that usually ends within seconds. Its override then works, but is not shown."""
+    keeps_cordon: bool = False
+    """Whether the held node was cordoned before the run, and stays so when the hold ends."""
 
 
 def find_offers(run: Run, *, can_uncordon_leftovers: bool) -> Offers:
@@ -70,6 +72,7 @@ def find_offers(run: Run, *, can_uncordon_leftovers: bool) -> Offers:
         remediation=remediation,
         choices=() if is_halted else _list_choices(run),
         is_routine=_is_routine_wait(run),
+        keeps_cordon=is_held and run.keeps_foreign_cordon,
     )
 
 
