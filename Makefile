@@ -85,6 +85,7 @@ lint: $(VENV)/.dev ## ruff, pyright strict and the import contracts
 	@$(VENV)/bin/ruff check zktui scripts tests
 	@$(VENV)/bin/ruff format --check zktui scripts tests
 	@$(VENV)/bin/lint-imports
+	@$(PY) -m scripts.check_core
 	@PYRIGHT_PYTHON_IGNORE_WARNINGS=1 $(VENV)/bin/pyright
 	@PYRIGHT_PYTHON_IGNORE_WARNINGS=1 $(VENV)/bin/pyright --pythonversion 3.13
 

@@ -17,7 +17,7 @@ from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 TESTS = Path(__file__).parent
 DEFAULT_MARKERS = "(not (cluster or slow) or smoke) and not explore"
 """The tests of `make test`: FAST in the Makefile."""
-PORTABLE_PACKAGES = ("cli", "clients/kube", "core", "operations/checks", "operations/rollout", "util")
+PORTABLE_PACKAGES = ("cli", "clients/kube", "core", "operations/checks", "operations/rollout", "readers", "util")
 DIRECTORY_MARKERS = {
     "scenarios": ("cluster", "scenario"),
     "embedded": ("cluster",),

@@ -8,7 +8,6 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from zktui.config.settings import EMPTY_CONFIG, Settings, UserConfig
-from zktui.core.cache.store import Store
 from zktui.core.interfaces import (
     BrowserConnector,
     ClientProbe,
@@ -20,10 +19,11 @@ from zktui.core.interfaces import (
     MemberClient,
     PodExecutor,
 )
+from zktui.readers.store import Store
 
 if TYPE_CHECKING:
     from zktui.core.interfaces.znodes import ZnodeConnector
-    from zktui.logs.incident.model import IncidentSources
+    from zktui.incident.model import IncidentSources
     from zktui.maintenance.engine.runner import Engine
     from zktui.maintenance.service import MaintenanceService
     from zktui.operations.checks.service import EnsembleInspector
@@ -104,7 +104,7 @@ class Session:
 
     @property
     def incident_sources(self) -> IncidentSources:
-        from zktui.logs.incident.model import IncidentSources  # noqa: PLC0415  # loaded on first use
+        from zktui.incident.model import IncidentSources  # noqa: PLC0415  # loaded on first use
 
         return IncidentSources(
             logs=self.logs,

@@ -20,9 +20,9 @@ from zktui.cli import bootstrap
 from zktui.clients.kube import connect as connect_module
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.config.settings import Settings
-from zktui.core.interfaces.clock import SystemClock
 from zktui.demo.cluster import DemoCluster
 from zktui.session import Session
+from zktui.util.system_clock import SystemClock
 
 
 class AdjustableClock(SystemClock):

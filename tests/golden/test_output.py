@@ -37,7 +37,7 @@ from zktui.core.interfaces.znodes import AclEntry, CreateMode, WatchEventType
 from zktui.core.kube.objects import Node
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
-from zktui.logs.incident.signatures import SIGNATURES
+from zktui.incident.signatures import SIGNATURES
 from zktui.maintenance.state.out_of_service import OutOfServiceNode
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, FieldConflict, to_json
 from zktui.operations.rollout.result import RolloutResult, RolloutStatus

@@ -31,7 +31,7 @@ from zktui.clients.kube.api.resources import LEASES, NODES
 from zktui.clients.kube.codec.decode import encode_lease
 from zktui.config.loader import read_config
 from zktui.core.kube.objects import Node
-from zktui.logs.incident.from_events import convert_kube_events
+from zktui.incident.from_events import convert_kube_events
 from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.state.journal import read_journal, to_json
 from zktui.maintenance.state.journal_metadata import context_to_json, parse_context

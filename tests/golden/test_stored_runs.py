@@ -22,13 +22,13 @@ from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.cli.handlers.unfinished import UnfinishedOverview
 from zktui.cli.handlers.where import build_overview_document
 from zktui.clients.kube.api.resources import LEASES, NODES
-from zktui.core.interfaces.clock import SystemClock
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.options import NodeCheck
 from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.state.exec_process import ShellLauncher
+from zktui.util.system_clock import SystemClock
 
 HOLDER = "operator@workstation/1"
 WORDING_KEYS = ("message", "next", "byHand")

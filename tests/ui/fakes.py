@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from tests.ui.fake_cluster import FakeCluster, FakeMembers
 from zktui.config.settings import Settings
-from zktui.core.cache.store import Store
 from zktui.core.interfaces import BrowserError, ClusterContext, FaultChoice, LogBatch, LogRange, Znode
 from zktui.core.interfaces.deltas import (
     ConfigUpdate,
@@ -39,6 +38,7 @@ from zktui.core.zookeeper.types import (
 )
 from zktui.maintenance.service import MaintenanceService
 from zktui.operations.checks.model import Chapter, CheckReport
+from zktui.readers.store import Store
 from zktui.session import Session
 from zktui.util.errors import ZktuiError
 from zktui.util.natsort import sort_naturally

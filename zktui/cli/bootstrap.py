@@ -21,9 +21,9 @@ from typing import TYPE_CHECKING, Any
 
 from zktui.config.settings import EMPTY_CONFIG, Settings, UserConfig, is_absent
 from zktui.core.advice import command_hints
-from zktui.core.cache.store import Store
 from zktui.core.interfaces import Clock, ClusterContext, DeltaSource, FaultInjector
 from zktui.core.interfaces.deltas import SourceFailure, SourceKind
+from zktui.readers.store import Store
 from zktui.session import Session
 from zktui.util import debug_log, gc_tuning, structs, terminal
 from zktui.util.concurrency import cancel_leftover_tasks, report_handled_error, spawn_task
@@ -302,10 +302,10 @@ async def open_session(
 
     def build_maintenance() -> MaintenanceService:
         from zktui.clients.kube.kubeconfig.loader import SERVICE_ACCOUNT_DIR, find_default_server
-        from zktui.core.inspection.exec_batch import BatchingExecutor
         from zktui.maintenance.planner.own_machine import OwnMachine
         from zktui.maintenance.service import MaintenanceService
         from zktui.maintenance.state.exec_process import ShellLauncher
+        from zktui.readers.containers.exec_batch import BatchingExecutor
 
         return MaintenanceService(
             connection.cluster,
@@ -446,7 +446,7 @@ class _SourceFeeds:
         if not self._tasks:
             self._tasks = [spawn_task(self._feed(source), type(source).__name__) for source in self._sources]
             if debug_log.is_enabled():
-                from zktui.core.cache.debug_log import log_view_changes
+                from zktui.readers.view_changes import log_view_changes
 
                 self._tasks.insert(0, spawn_task(log_view_changes(self._store), "debug log"))
 

@@ -6,17 +6,11 @@ lines may be missing, and passes every text and level filter.
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from typing import TYPE_CHECKING
-
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.logs.timestamps import format_log_stamp
 
-if TYPE_CHECKING:
-    from zktui.maintenance.model.run import JournalEvent
-
-_RUN_PREFIX = "run "
+RUN_PREFIX = "run "
 _LEVELS = {level.value: level for level in (LogLevel.INFO, LogLevel.WARN, LogLevel.ERROR)}
 
 
@@ -30,20 +24,6 @@ def split_marker(marker: LogLine) -> tuple[LogLevel, str]:
     return (_LEVELS[word], message) if word in _LEVELS else (LogLevel.NONE, marker.text)
 
 
-def to_step_marker(run_id: str, step: JournalEvent, members: Collection[str]) -> LogLine:
-    """Return the marker for a step of a run. It belongs to the step's pod if that is one of `members`."""
-    from zktui.maintenance.model.run import JournalKind  # noqa: PLC0415  # keeps the start of `zktui logs` fast
-
-    if step.kind == JournalKind.FAILED:
-        level = LogLevel.ERROR
-    elif step.kind in (JournalKind.PAUSE, JournalKind.ABORT, JournalKind.OVERRIDE):
-        level = LogLevel.WARN
-    else:
-        level = LogLevel.INFO
-    member = step.pod if step.pod in members else ""
-    return make_marker(level, f"maintenance: {step.text}", step.timestamp, pod=member, uid=_RUN_PREFIX + run_id)
-
-
 def get_marker_run_id(line: LogLine) -> str:
     """Return the id of the run that a step marker belongs to, or "" for any other line."""
-    return line.uid.removeprefix(_RUN_PREFIX) if line.marker and line.uid.startswith(_RUN_PREFIX) else ""
+    return line.uid.removeprefix(RUN_PREFIX) if line.marker and line.uid.startswith(RUN_PREFIX) else ""

@@ -10,8 +10,6 @@ from pathlib import Path
 
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView
-from zktui.core.diagnosis.lookups import LookupReader
-from zktui.core.inspection.client_count import recount_clients
 from zktui.core.interfaces import (
     ClientProbe,
     Clock,
@@ -84,6 +82,8 @@ from zktui.maintenance.state.lease import generate_run_id, unfinished_run_reason
 from zktui.maintenance.state.lease_record import find_plan_size_error
 from zktui.maintenance.state.out_of_service import check_out_of_service
 from zktui.maintenance.state.run_state import MachineState
+from zktui.readers.failures.lookups import LookupReader
+from zktui.readers.load.client_count import recount_clients
 from zktui.util.structs import replace
 
 MAX_INLINE_PLAN_PODS = 300

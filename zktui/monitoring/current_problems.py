@@ -6,10 +6,10 @@ import asyncio
 
 from zktui.core.diagnosis.diagnose import diagnose_all
 from zktui.core.diagnosis.problem import Problem
-from zktui.core.health.measure import measure_health
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.monitoring.activity import read_activity, read_leases
 from zktui.monitoring.member_lookups import MemberLookups
+from zktui.readers.health.measure import measure_health
 from zktui.session import Session
 from zktui.util.structs import replace
 

@@ -13,7 +13,7 @@ from zktui.session import Session
 from zktui.util.structs import replace
 
 if TYPE_CHECKING:
-    from zktui.core.diagnosis.lookups import LookupMonitor
+    from zktui.readers.failures.lookups import LookupMonitor
 
 MAX_WATCHED = 2 * MAX_SUSPECTS
 """The most members whose lookups are repeated, however many ensembles fail."""
@@ -47,7 +47,7 @@ class MemberLookups:
 
     def _load_monitor(self) -> LookupMonitor:
         if self._monitor is None:
-            from zktui.core.diagnosis.lookups import LookupMonitor, LookupReader  # noqa: PLC0415  # rarely needed
+            from zktui.readers.failures.lookups import LookupMonitor, LookupReader  # noqa: PLC0415  # rarely needed
 
             session = self._session
             self._monitor = LookupMonitor(LookupReader(session.logs, session.clock, session.objects), session.clock)

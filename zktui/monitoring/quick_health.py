@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from zktui.core.cache.view import ClusterView, EnsembleView
-from zktui.core.health.data_reader import DataReader
 from zktui.core.health.model import Health, MemberHealth
 from zktui.core.health.open_files import assess_open_files
 from zktui.core.zookeeper.data_comparison import has_unequal_counts
 from zktui.core.zookeeper.types import EnsembleKey
+from zktui.readers.health.data_reader import DataReader
 from zktui.session import Session
 
 COMPARISON_SECONDS = 3.0

@@ -1,4 +1,4 @@
-"""Sorts names in chunks, so that a large sort does not block other threads."""
+"""Sorts names naturally, and in chunks, so that a large sort does not block other threads."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import heapq
 import re
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import lru_cache
 from os.path import commonprefix
 
 SORT_CHUNK_SIZE = 20_000
@@ -89,3 +90,27 @@ def _release_gil(run: list[str]) -> list[str]:
     """Let other threads run, and return `run` unchanged."""
     time.sleep(0)
     return run
+
+
+@lru_cache(maxsize=16384)  # every change to a node sorts all nodes again
+def natural_sort_key(name: str) -> tuple[tuple[int, int | str], ...]:
+    """Return a key that sorts node-2 before node-10."""
+    parts: list[tuple[int, int | str]] = []
+    digits = ""
+    text = ""
+    for char in name:
+        if char.isdecimal():
+            if text:
+                parts.append((1, text))
+                text = ""
+            digits += char
+        else:
+            if digits:
+                parts.append((0, int(digits)))
+                digits = ""
+            text += char
+    if digits:
+        parts.append((0, int(digits)))
+    if text:
+        parts.append((1, text))
+    return tuple(parts)

@@ -13,9 +13,9 @@ from urllib.parse import unquote
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import BrowserError, Reply, Success, Znode
 from zktui.core.kube.objects import Pod
-from zktui.core.load.client_pods import ClientPods, PodLocator
 from zktui.core.zookeeper.metrics import ClientConnection
 from zktui.core.zookeeper.types import Ensemble, Stat
+from zktui.readers.load.client_pods import ClientPods, PodLocator
 from zktui.znodes.formats.detect import decode_layers, is_plain_text
 from zktui.znodes.formats.known_apps import describe_known_znode
 from zktui.znodes.locks import describe_queue

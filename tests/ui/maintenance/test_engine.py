@@ -16,10 +16,10 @@ from tests.ui.maintenance.driver import WIDE, WizardDriver
 from tests.ui.maintenance.simulated_store import sync_store
 from tests.unit.maintenance.sim.cluster import SimNode, SimPod
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
-from zktui.core.cache.store import Store
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.readers.store import Store
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import open_wizard
 from zktui.tui.maintenance.options import OptionsScreen

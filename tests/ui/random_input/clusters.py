@@ -17,11 +17,11 @@ from tests.ui.maintenance.simulated_store import sync_store
 from tests.ui.operations.driver import FakeOperation
 from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from tests.unit.maintenance.sim.fakes import make_harness
-from zktui.core.cache.store import Store
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Options
+from zktui.readers.store import Store
 from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.operations.operation_screen import OperationScreen
 

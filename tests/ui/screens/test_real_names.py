@@ -13,9 +13,9 @@ from tests.ui.fakes import make_node
 from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.pane_app import make_log_line, read_lines
 from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
-from zktui.core.diagnosis.lookups import FIRST_LOOKUP_DELAY
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
+from zktui.readers.failures.lookups import FIRST_LOOKUP_DELAY
 from zktui.tui.app import ZktuiApp
 from zktui.tui.screens.contexts import ContextsScreen
 from zktui.tui.support.theme import compute_contrast_ratio

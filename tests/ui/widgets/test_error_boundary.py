@@ -18,10 +18,10 @@ from tests.ui.fakes import FakeWorld, make_node
 from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
 from zktui import tui
-from zktui.core.cache.store import Store
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.service import MaintenanceService
+from zktui.readers.store import Store
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.checks.pane import ChecksPane

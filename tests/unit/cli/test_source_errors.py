@@ -9,9 +9,9 @@ from typing import Any
 from tests.deadline import DEADLINE
 from tests.ui.fakes import FakeClock, make_node
 from zktui.cli import bootstrap
-from zktui.core.cache.store import Store
 from zktui.core.cache.view import SourceState
 from zktui.core.interfaces.deltas import Batch, Reset, SourceKind
+from zktui.readers.store import Store
 from zktui.util.concurrency import HANDLED_KEY
 
 

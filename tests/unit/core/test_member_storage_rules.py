@@ -5,9 +5,10 @@ from msgspec.structs import replace
 from tests.tables import for_each, row
 from tests.unit.core.builders import make_members
 from tests.unit.core.containers import make_member
-from zktui.core.inspection.member_storage import find_data_size, read_storage
+from zktui.core.inspection.member_storage import find_data_size
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Success
 from zktui.core.zookeeper.types import DataDirs, MemberDetail, MemberStorage, ServerMode
+from zktui.readers.containers.storage import read_storage
 
 OUTPUTS = {"df": "/dev/sdb 9 4 5 45% /data", "cat": "8 1 0:9 / / rw\n9 8 8:1 / /data rw"}
 LOG, SNAPSHOT = (f"4 -rw-r--r-- 1 zk zk 9 Jan 1 00:00 /data/version-2/{kind}.a" for kind in ("log", "snapshot"))

@@ -33,7 +33,7 @@ def test_module_affects_own_tests_directly_and_scenarios_indirectly(importers: d
 def test_conftest_affects_only_its_directory(importers: dict[str, set[str]]) -> None:
     distances = find_affected(importers, "tests/ui/conftest.py")
     assert "tests.ui.widgets.test_table" in distances
-    assert "tests.unit.core.cache.test_store" not in distances
+    assert "tests.unit.readers.test_store" not in distances
 
 
 @pytest.mark.parametrize(

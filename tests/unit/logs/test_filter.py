@@ -9,9 +9,10 @@ import pytest
 from tests.unit.logs.buffer_helpers import TRACE, apply_filter, get_texts, make_event, make_line
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
+from zktui.incident.step_markers import to_step_marker
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter, StreamFilter
-from zktui.logs.markers import make_marker, to_step_marker
+from zktui.logs.markers import make_marker
 from zktui.logs.query import SearchQuery
 from zktui.maintenance.model.run import JournalEvent
 

@@ -19,9 +19,9 @@ from zktui.core.diagnosis.problem import Problem
 from zktui.core.logs.parser import parse_log_line
 from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.logs.incident.collect import IncidentEvidence, collect_evidence
-from zktui.logs.incident.model import REPEATED_KIND, IncidentEvent
-from zktui.logs.incident.summary import build_summary_document
+from zktui.incident.collect import IncidentEvidence, collect_evidence
+from zktui.incident.model import REPEATED_KIND, IncidentEvent
+from zktui.incident.summary import build_summary_document
 from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
 from zktui.monitoring.current_problems import measure_problems
 from zktui.session import Session

@@ -20,9 +20,9 @@ from zktui.core.kube.objects import Pod
 from zktui.core.logs.log_buffer import LogCursor, LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.logs.polls import PollTraceFinder
+from zktui.incident.step_markers import to_step_marker
 from zktui.logs.filter import LogFilter, StreamFilter
 from zktui.logs.history import LogHistoryReader
-from zktui.logs.markers import to_step_marker
 from zktui.logs.query import SearchQuery
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.stream import LogFeed

@@ -18,7 +18,6 @@ from zktui.cli.handlers.run_follower import RunFollower, format_ending
 from zktui.cli.handlers.select_ensemble import require_ensembles
 from zktui.cli.handlers.status import wait_for_sync
 from zktui.core.advice import command_hints
-from zktui.core.cache.store import natural_sort_key
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Options
@@ -40,6 +39,7 @@ from zktui.util.errors import (
     BlockedError,
     UsageError,
 )
+from zktui.util.natsort import natural_sort_key
 from zktui.util.short_names import COMPACT_WIDTH, ShortNames
 from zktui.util.structs import replace
 from zktui.util.terminal import display_width

@@ -20,11 +20,11 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
 from zktui.core.diagnosis.problem import Problem, SubjectKind, drop_repetitions
 from zktui.core.diagnosis.rules.quorum_loss import QUORUM_CODES
-from zktui.core.health.monitor import HealthMonitor
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.monitoring.activity import READ_TIMEOUT
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.monitoring.other_runs import RunScanner
+from zktui.readers.health.monitor import HealthMonitor
 from zktui.session import Session
 from zktui.util.errors import EXIT_INTERRUPTED, EXIT_OK
 from zktui.util.structs import replace

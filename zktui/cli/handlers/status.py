@@ -14,9 +14,7 @@ from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
 from zktui.core.discovery.detect import runs_keeper
-from zktui.core.discovery.other_namespaces import MAX_LISTED, find_other_ensembles
 from zktui.core.discovery.workloads import detect_ensemble
-from zktui.core.inspection.client_count import recount_clients
 from zktui.core.interfaces import Success
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive, resolve_voter_view
@@ -24,6 +22,8 @@ from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.monitoring.activity import Leases, read_activity, read_leases
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.monitoring.quick_health import read_quick_health
+from zktui.readers.load.client_count import recount_clients
+from zktui.readers.other_namespaces import MAX_LISTED, find_other_ensembles
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,

@@ -1,1 +1,1 @@
-"""The in-memory cache of watched objects and member status, and its immutable views."""
+"""The immutable views of watched objects and member status."""

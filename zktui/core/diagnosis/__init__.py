@@ -1,1 +1,1 @@
-"""Finds an ensemble's problems. `diagnose` decides, `lookups` reads what it needs, and front ends only render."""
+"""Finds an ensemble's problems. `diagnose` decides, and front ends only render."""

@@ -1,1 +1,1 @@
-"""Measures what a quorum does not show: whether the members have the same data, and whether their clients suffer."""
+"""Judges what a quorum does not show: whether the members have the same data, and whether their clients suffer."""

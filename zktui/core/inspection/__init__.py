@@ -1,1 +1,1 @@
-"""Gathers facts from running members, mostly with commands in their containers."""
+"""Interprets what running members and their containers show."""

@@ -14,11 +14,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec import Struct
 
 from zktui.core.discovery.cmdline import Program, iter_programs, to_word_set
-from zktui.core.interfaces import PodExecutor, Rejection, Reply, Success
-from zktui.core.kube.objects import PodKey
 
 MAX_SCRIPTS = 3
-SEARCH_TIMEOUT = 5.0
 SERVING_ARGUMENT = "serving"
 """The argument that makes the script in zktui's manifest test for serving instead of any reply."""
 
@@ -132,16 +129,6 @@ def build_search_command(path: str) -> tuple[str, ...]:
     """Return a command that prints only what `classify_command` needs from a script, which may hold passwords."""
     patterns = "|".join(pattern.pattern for pattern in _SCRIPT_PATTERNS)
     return ("sh", "-c", _SEARCH_SCRIPT, "zktui", path, f"s/{_COMMENT_PATTERN.pattern}//", patterns)
-
-
-async def search_script(executor: PodExecutor, pod: PodKey, container: str, path: str) -> Reply[str]:
-    """Return the output of `build_search_command`, or a 404 if the container has no such file."""
-    reply = await executor.run(pod, container, build_search_command(path), timeout=SEARCH_TIMEOUT)
-    if not isinstance(reply, Success):
-        return reply
-    if reply.value.exit_code != 0:
-        return Rejection(404, "NotFound", f"{path} is not a file", reply.at)
-    return Success(reply.value.stdout, reply.at)
 
 
 def accepts_serving_argument(script: str) -> bool:

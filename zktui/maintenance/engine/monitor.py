@@ -10,7 +10,6 @@ from contextlib import asynccontextmanager
 from typing import Protocol
 
 from zktui.core.diagnosis.diagnose import explain_members
-from zktui.core.diagnosis.lookups import LookupMonitor, LookupReader
 from zktui.core.diagnosis.suspects import find_suspects
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient
 from zktui.core.kube.objects import Pod
@@ -29,6 +28,7 @@ from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.debug_log import GateLog
 from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.maintenance.state.run_state import StablePeriod
+from zktui.readers.failures.lookups import LookupMonitor, LookupReader
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
 

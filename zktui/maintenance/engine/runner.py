@@ -18,7 +18,6 @@ from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.facts import Lookup
-from zktui.core.diagnosis.lookups import LookupMonitor, LookupReader
 from zktui.core.diagnosis.suspects import find_suspects
 from zktui.core.interfaces import (
     ClientProbe,
@@ -78,6 +77,7 @@ from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.journal import FileJournal, Journal, JournalError
 from zktui.maintenance.state.pdb_timeline import BudgetTimeline
 from zktui.maintenance.state.run_state import MachineState
+from zktui.readers.failures.lookups import LookupMonitor, LookupReader
 from zktui.util.debug_log import log_crash
 from zktui.util.structs import replace
 

@@ -11,7 +11,6 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from zktui.core.advice import command_hints
-from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.types import Ensemble, ServerRole
 from zktui.maintenance.gates.autoscalers import has_autoscaler_sign
@@ -56,6 +55,7 @@ from zktui.maintenance.snapshot.drain_filters import KEEPER_CODE, DrainSelection
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
+from zktui.util.natsort import natural_sort_key
 from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names
 

@@ -8,11 +8,11 @@ from itertools import permutations
 
 from msgspec import Struct
 
-from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import is_indispensable
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerMode
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.util.natsort import natural_sort_key
 from zktui.util.text import summarize_names
 
 MAX_PERMUTED_NODES = 7

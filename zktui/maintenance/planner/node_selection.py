@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import Collection, Iterable
 
 from zktui.core.advice import command_hints
-from zktui.core.cache.store import natural_sort_key
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, failure_reason
 from zktui.core.kube.labels import parse_selector
 from zktui.core.kube.objects import Pod
@@ -18,6 +17,7 @@ from zktui.maintenance.snapshot.collect import read_ensemble_pods, read_snapshot
 from zktui.maintenance.snapshot.placement import find_placement, find_unfit_nodes
 from zktui.maintenance.snapshot.scheduling_state import build_drain_state
 from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.util.natsort import natural_sort_key
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 

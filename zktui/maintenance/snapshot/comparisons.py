@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from zktui.core.health.data_reader import DataReader
 from zktui.core.interfaces import Clock, MemberClient
 from zktui.core.zookeeper.data_comparison import (
     DataComparison,
@@ -20,6 +19,7 @@ from zktui.core.zookeeper.quorum import is_caught_up
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, gather_by_key
 from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.readers.health.data_reader import DataReader
 
 SLICE_SECONDS = 2.5
 """How long the comparisons may delay one snapshot. That is enough for three at equal zxids."""

@@ -6,13 +6,7 @@ import asyncio
 from collections.abc import Iterable, Sequence
 
 from zktui.core.inspection.netty import PRINT_SETTINGS_COMMAND, uses_netty
-from zktui.core.inspection.probes import (
-    ProbeBehavior,
-    ProbeTarget,
-    classify_command,
-    list_scripts,
-    search_script,
-)
+from zktui.core.inspection.probes import ProbeBehavior, ProbeTarget, classify_command, list_scripts
 from zktui.core.interfaces import FourLetterClient, PodExecutor, Success
 from zktui.core.kube.objects import Pod, PodSpec
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
@@ -20,6 +14,7 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import gather_by_key
 from zktui.maintenance.snapshot.keystore import EXEC_TIMEOUT
+from zktui.readers.containers.probe_scripts import search_script
 from zktui.util.structs import replace
 
 COUNTS_FOLLOWERS_CODE = "liveness-counts-followers"

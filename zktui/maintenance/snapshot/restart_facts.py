@@ -14,9 +14,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct
 
-from zktui.core.health.measure import measure_health
 from zktui.core.health.model import Health
-from zktui.core.inspection.exec_batch import BatchingExecutor
 from zktui.core.inspection.member_storage import find_data_size, find_shortage
 from zktui.core.interfaces import (
     Clock,
@@ -46,6 +44,8 @@ from zktui.maintenance.snapshot.cluster_snapshot import (
 from zktui.maintenance.snapshot.dependencies import find_failed_mounts, refresh_dependencies
 from zktui.maintenance.snapshot.paths import list_due, list_paths, mark_dns_lag, try_paths
 from zktui.maintenance.snapshot.server_files import check_server_files, find_changed_config_maps
+from zktui.readers.containers.exec_batch import BatchingExecutor
+from zktui.readers.health.measure import measure_health
 from zktui.util.structs import replace
 
 STORAGE_MAX_AGE = 5.0

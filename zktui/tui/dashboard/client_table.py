@@ -5,9 +5,9 @@ from __future__ import annotations
 import enum
 from collections.abc import Collection, Mapping, Sequence
 
-from zktui.core.load.client_pods import ClientHost
-from zktui.core.load.clients import ClientReading
 from zktui.core.load.model import ClientLoad, UnlistedLoad
+from zktui.readers.load.client_pods import ClientHost
+from zktui.readers.load.clients import ClientReading
 from zktui.tui.dashboard.lists import MAX_ROWS
 from zktui.tui.ensemble.load_format import NO_VALUE, format_rate
 from zktui.tui.support.format import CellContent

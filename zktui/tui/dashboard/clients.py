@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import math
 
-from zktui.core.load.client_pods import ClientPods
-from zktui.core.load.clients import MAX_AUTOMATIC_CONNECTIONS, ClientMeter, ClientReading, count_connections
 from zktui.core.load.history import LoadHistory
 from zktui.core.load.model import ClientLoad
-from zktui.core.load.monitor import FAST_INTERVAL, MAX_PAUSE, PAUSE_FACTOR, RETRY_INTERVAL, SAMPLE_INTERVAL
+from zktui.readers.load.client_pods import ClientPods
+from zktui.readers.load.clients import MAX_AUTOMATIC_CONNECTIONS, ClientMeter, ClientReading, count_connections
+from zktui.readers.load.monitor import FAST_INTERVAL, MAX_PAUSE, PAUSE_FACTOR, RETRY_INTERVAL, SAMPLE_INTERVAL
 from zktui.session import Session
 from zktui.tui.dashboard.client_table import ClientOrder, ClientRow, build_client_table, rank_clients
 from zktui.tui.dashboard.lists import ListPane, build_note, build_source_notes

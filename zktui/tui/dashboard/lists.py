@@ -100,7 +100,7 @@ class EventsPane(ListPane):
         self.run_worker(self._load, name="elections", exclusive=True)
 
     async def _load(self) -> None:
-        from zktui.logs.incident.collect import collect_evidence  # noqa: PLC0415  # slow to import
+        from zktui.incident.collect import collect_evidence  # noqa: PLC0415  # slow to import
 
         now = self._session.clock.timestamp()
         ensemble = self._load_history.ensemble

@@ -17,7 +17,7 @@ from textual.widgets import Static
 from zktui.core.cache.view import ClusterView
 from zktui.core.load.history import LoadHistory, Mark
 from zktui.core.load.model import EnsembleLoad
-from zktui.core.load.monitor import LoadMonitor
+from zktui.readers.load.monitor import LoadMonitor
 from zktui.session import Session
 from zktui.tui.dashboard.charts import METRICS, Chart
 from zktui.tui.dashboard.clients import ClientsPane

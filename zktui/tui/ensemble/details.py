@@ -28,11 +28,11 @@ from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.kube.unstructured import Unstructured, get_bool, get_objects, get_text
 from zktui.core.load.model import NO_LOAD
-from zktui.core.load.monitor import LoadMonitor
 from zktui.core.zookeeper.metrics import ServerMetrics
 from zktui.core.zookeeper.types import Member
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
+from zktui.readers.load.monitor import LoadMonitor
 from zktui.session import Session
 from zktui.tui.ensemble.describe import describe_budget, describe_cordon, describe_node, describe_pod, sanitize_document
 from zktui.tui.ensemble.server_facts import describe_server

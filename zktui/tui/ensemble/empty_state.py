@@ -10,10 +10,10 @@ from msgspec import Struct
 from zktui.config.settings import Settings
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, SourceState
-from zktui.core.discovery.other_namespaces import MAX_LISTED
 from zktui.core.interfaces import ClusterContext
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import EnsembleKey
+from zktui.readers.other_namespaces import MAX_LISTED
 from zktui.tui.support.theme import Tone
 
 REQUIRED_SOURCES = (SourceKind.STATEFULSETS, SourceKind.PODS, SourceKind.NODES, SourceKind.BUDGETS)

@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Sequence
 
 from zktui.core.load.model import SLOW_MILLISECONDS, EnsembleLoad
-from zktui.core.load.monitor import SAMPLE_INTERVAL
+from zktui.readers.load.monitor import SAMPLE_INTERVAL
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import StatusPart, chain_parts

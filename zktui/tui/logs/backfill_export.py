@@ -12,10 +12,11 @@ from textual.message import Message
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.logs.log_buffer import LogLine
+from zktui.incident.step_markers import to_step_marker
 from zktui.logs.backfill import backfill_history
 from zktui.logs.export import expand_path, format_log_line, save_lines, suggest_file_name
 from zktui.logs.history import LogHistoryReader
-from zktui.logs.markers import get_marker_run_id, to_step_marker
+from zktui.logs.markers import get_marker_run_id
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.report.log_markers import drop_other_pods, load_markers

@@ -13,9 +13,9 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.diagnosis.problem import Problem
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import parse_log_line
-from zktui.logs.incident.collect import collect_evidence
-from zktui.logs.incident.model import IncidentEvent
-from zktui.logs.incident.summary import build_summary_document
+from zktui.incident.collect import collect_evidence
+from zktui.incident.model import IncidentEvent
+from zktui.incident.summary import build_summary_document
 from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.tui.logs.line_renderer import TimestampFormat

@@ -8,7 +8,8 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.logs.markers import make_marker, to_step_marker
+from zktui.incident.step_markers import to_step_marker
+from zktui.logs.markers import make_marker
 from zktui.maintenance.report.log_markers import drop_other_pods, select_markers
 from zktui.session import Session
 

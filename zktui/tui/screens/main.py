@@ -18,15 +18,15 @@ from textual.widgets import Static
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
-from zktui.core.discovery.other_namespaces import find_other_ensembles
 from zktui.core.health.model import Health
-from zktui.core.health.monitor import HealthMonitor
 from zktui.core.interfaces import FaultInjector
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.monitoring.other_runs import RunScanner
 from zktui.operations.checks.model import Chapter
+from zktui.readers.health.monitor import HealthMonitor
+from zktui.readers.other_namespaces import find_other_ensembles
 from zktui.session import Session
 from zktui.tui.checks.pane import ChecksPane
 from zktui.tui.ensemble.alerts import (

@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 
-from zktui.core.cache.store import Store
 from zktui.core.cache.view import ClusterView
+from zktui.readers.store import Store
 
 PAINT_INTERVAL = 0.1
 """The time in seconds between two paints while changes keep arriving."""

@@ -111,7 +111,7 @@ class TimedOutWorld(FakeWorld):
 async def test_read_that_times_out_is_unknown(tmp_path, capsys, monkeypatch, read):
     for limit in ("REFRESH_TIMEOUT", "FIRST_POLL_TIMEOUT", "LEADER_TIMEOUT"):
         monkeypatch.setattr(f"zktui.cli.handlers.status.{limit}", 0.01)
-    monkeypatch.setattr("zktui.core.diagnosis.lookups.LOOKUP_TIMEOUT", 0.01)
+    monkeypatch.setattr("zktui.readers.failures.lookups.LOOKUP_TIMEOUT", 0.01)
     world = TimedOutWorld()
     world.slow_kind = read
     world.set_ensemble()

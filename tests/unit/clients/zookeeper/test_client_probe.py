@@ -23,12 +23,12 @@ from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import DialError
-from zktui.core.interfaces.clock import SystemClock
 from zktui.core.interfaces.zookeeper import TunnelUnavailableError
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.own_sessions import get_abandoned_sessions
 from zktui.core.zookeeper.types import ServerMode
 from zktui.util.concurrency import run_in_daemon_thread
+from zktui.util.system_clock import SystemClock
 
 pytestmark = pytest.mark.cluster
 

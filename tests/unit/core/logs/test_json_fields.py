@@ -12,8 +12,8 @@ from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import expand_json, parse_log_line
 from zktui.core.logs.polls import is_poll
 from zktui.core.logs.quote_selection import MAX_LINE_CHARS, select_quote
+from zktui.incident.from_logs import IncidentScanner
 from zktui.logs.filter import LogFilter
-from zktui.logs.incident.from_logs import IncidentScanner
 from zktui.logs.query import SearchQuery
 
 TRACE = "a.AException: outer\n\tat a.B.c(B.java:1)\nCaused by: a.BException\nCaused by: a.CException: inner"

@@ -3,10 +3,10 @@
 from tests.tables import for_each, row
 from tests.unit.core.builders import make_statefulset
 from tests.unit.maintenance.cases import FULL_SCOPE, NOW, THREE
-from zktui.core.health.data_reader import DataReader
 from zktui.core.zookeeper.data_comparison import DataComparison, Streak, identify_servers
 from zktui.core.zookeeper.types import ServerMode, Zxid
 from zktui.maintenance.snapshot.comparisons import advance_comparisons, begin_due_comparisons
+from zktui.readers.health.data_reader import DataReader
 from zktui.util.structs import replace
 
 KEY = THREE.ensemble.key

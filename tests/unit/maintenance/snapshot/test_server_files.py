@@ -8,10 +8,10 @@ from msgspec.structs import replace
 
 from tests.local_shell import LocalExecutor
 from tests.unit.maintenance.cases import NOW, THREE, TIMESTAMP
-from zktui.core.inspection.exec_batch import BatchingExecutor
 from zktui.core.interfaces import NoResponse
 from zktui.core.kube.objects import Container, PodSpec
 from zktui.maintenance.snapshot.server_files import check_server_files, find_changed_config_maps
+from zktui.readers.containers.exec_batch import BatchingExecutor
 
 
 async def check(folder, *arguments, **container):

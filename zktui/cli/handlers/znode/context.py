@@ -19,7 +19,7 @@ from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.cli.handlers.znode.output import OutputWriter
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import EnsembleView
-from zktui.core.interfaces.clock import Clock, SystemClock
+from zktui.core.interfaces.clock import Clock
 from zktui.core.interfaces.znode_browser import BrowserError
 from zktui.core.interfaces.znodes import (
     ClientCredentials,
@@ -44,6 +44,7 @@ from zktui.util.errors import (
     ZktuiError,
 )
 from zktui.util.structs import replace
+from zktui.util.system_clock import SystemClock
 from zktui.util.text import join_names, sanitize
 from zktui.znodes.acl import format_login_hint
 from zktui.znodes.errors import ChangeRefusedError, InvalidExportError, StorageError

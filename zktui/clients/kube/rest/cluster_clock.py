@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from email.utils import mktime_tz, parsedate_tz
 
-from zktui.core.interfaces.clock import SystemClock
 from zktui.util.debug_log import kube_log
+from zktui.util.system_clock import SystemClock
 
 TOLERANCE = 2.0
 """The seconds by which the clock may differ from a Date header, which has only whole seconds, before it is set."""

@@ -15,7 +15,6 @@ from zktui.clients.zookeeper.admin.parsers import ConfigParseError, parse_config
 from zktui.clients.zookeeper.admin.server_id import UNKNOWN_IDENTITY, ServerIdentity
 from zktui.clients.zookeeper.connection.endpoints import ServerStart, get_server_start
 from zktui.core.discovery.client_ports import ListenPorts, parse_listen_ports
-from zktui.core.inspection.exec_batch import run_steps
 from zktui.core.interfaces import ExecResult, NoResponse, PodExecutor, Reply, Success, failure_reason
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.config_file import PRINT_CONFIG_SCRIPT, SEPARATOR_PATTERN, find_dynamic_file
@@ -28,6 +27,7 @@ from zktui.core.zookeeper.processes import (
 )
 from zktui.core.zookeeper.timing import parse_timing
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
+from zktui.readers.containers.exec_batch import run_steps
 from zktui.util.structs import replace
 
 SOURCE = "zoo.cfg"

@@ -13,11 +13,11 @@ from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
 from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache, ServerStart, get_server_start
 from zktui.core.discovery.data_volumes import parse_data_dirs, resolve_data_dirs
-from zktui.core.inspection.exec_batch import BatchingExecutor
-from zktui.core.inspection.member_storage import read_storage
 from zktui.core.interfaces import Clock, Dialer, PodExecutor
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import DataDirs, Ensemble, MemberStorage
+from zktui.readers.containers.exec_batch import BatchingExecutor
+from zktui.readers.containers.storage import read_storage
 from zktui.util.concurrency import DaemonThreadPool
 
 REQUEST_TIMEOUT = 2.0

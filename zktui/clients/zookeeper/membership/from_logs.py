@@ -12,10 +12,10 @@ from msgspec import Struct
 
 from zktui.clients.zookeeper.admin.parsers import format_excerpt
 from zktui.clients.zookeeper.admin.server_id import UNKNOWN_IDENTITY, ServerIdentity
-from zktui.core.diagnosis.log_tail import read_log_tail
 from zktui.core.interfaces import LogBatch, LogSource
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import ServerMode
+from zktui.readers.failures.log_tail import read_log_tail
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator

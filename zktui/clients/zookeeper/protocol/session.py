@@ -22,7 +22,6 @@ from zktui.clients.zookeeper.protocol.types import (
     SessionLostError,
 )
 from zktui.core.interfaces import Dialer
-from zktui.core.interfaces.clock import SystemClock
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.own_sessions import (
     SESSION_TIMEOUT,
@@ -33,6 +32,7 @@ from zktui.core.zookeeper.own_sessions import (
     release_session,
 )
 from zktui.util.debug_log import log_request, zookeeper_log
+from zktui.util.system_clock import SystemClock
 from zktui.util.text import format_duration
 
 if TYPE_CHECKING:

@@ -64,8 +64,8 @@ from zktui.util.text import format_duration
 
 if TYPE_CHECKING:
     from zktui.clients.zookeeper.membership.data_dirs import DataDirReader
-    from zktui.core.inspection.peer_connections import PathClient
     from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
+    from zktui.readers.containers.peer_connections import PathClient
 
 _TIMEOUT_MARGIN = 0.5
 
@@ -575,7 +575,7 @@ class PodMemberClient:
         return await self._data_dirs.read_storage(ensemble, pod, await self.read_data_dirs(ensemble, pod))
 
     async def search_script(self, ensemble: Ensemble, pod: Pod, path: str) -> Reply[str]:
-        from zktui.core.inspection.probes import search_script  # noqa: PLC0415 - late, as `_data_dirs` is
+        from zktui.readers.containers.probe_scripts import search_script  # noqa: PLC0415 - late, as `_data_dirs` is
 
         if self._executor is None:
             return NoResponse("this session runs no commands in containers", self._clock.now(), sent=False)
@@ -583,7 +583,7 @@ class PodMemberClient:
 
     @cached_property
     def _paths(self) -> PathClient | None:
-        from zktui.core.inspection.peer_connections import PathClient  # noqa: PLC0415 - late, as `_data_dirs` is
+        from zktui.readers.containers.peer_connections import PathClient  # noqa: PLC0415 - late, as `_data_dirs` is
 
         return PathClient(self._executor) if self._executor is not None else None
 

@@ -12,9 +12,7 @@ from msgspec import Struct
 
 from zktui.core.diagnosis.diagnose import add_note, diagnose
 from zktui.core.diagnosis.facts import Facts
-from zktui.core.diagnosis.lookups import LookupReader
 from zktui.core.diagnosis.suspects import find_suspects
-from zktui.core.health.measure import measure_health
 from zktui.core.health.model import UNMEASURED
 from zktui.core.interfaces import (
     Clock,
@@ -66,6 +64,8 @@ from zktui.operations.checks.inventory.model import (
     Lookup,
     to_lookup,
 )
+from zktui.readers.failures.lookups import LookupReader
+from zktui.readers.health.measure import measure_health
 from zktui.util.structs import replace
 
 CONTROLLER_RESOURCES = {

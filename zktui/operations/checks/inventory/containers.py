@@ -10,9 +10,6 @@ import asyncio
 from collections.abc import Mapping, Sequence
 
 from zktui.core.discovery.data_volumes import parse_data_dirs, resolve_data_dirs
-from zktui.core.inspection.exec_batch import BatchingExecutor
-from zktui.core.inspection.member_storage import read_storage
-from zktui.core.inspection.peer_connections import try_paths
 from zktui.core.interfaces import Clock, ExecResult, PodExecutor
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
@@ -31,6 +28,9 @@ from zktui.operations.checks.inventory.member_paths import MemberPaths, find_mem
 from zktui.operations.checks.inventory.model import CommandResults, ContainerInspection, Lookup, to_lookup
 from zktui.operations.checks.inventory.probes import build_print_command, list_script_paths
 from zktui.operations.checks.inventory.run_as_user import find_server_process
+from zktui.readers.containers.exec_batch import BatchingExecutor
+from zktui.readers.containers.peer_connections import try_paths
+from zktui.readers.containers.storage import read_storage
 from zktui.util.structs import replace
 
 READ_TIMEOUT = 8.0

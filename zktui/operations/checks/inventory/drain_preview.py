@@ -8,12 +8,12 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from zktui.core.cache.store import natural_sort_key
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import GateName, GateStatus, Plan
 from zktui.maintenance.snapshot.restart_facts import RestartFacts
+from zktui.util.natsort import natural_sort_key
 
 DRAIN_OPTIONS = Options(ignore_daemonsets=True)
 """The tutorial's drain options, without the two that can lose pods or data."""

@@ -17,8 +17,8 @@ from zktui.clients.zookeeper.admin.mntr import parse_mntr, parse_monitor
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
-from zktui.core.inspection.client_count import recount_clients
 from zktui.core.zookeeper.types import Member
+from zktui.readers.load.client_count import recount_clients
 
 ENSEMBLE, POD = make_ensemble(), make_pod("zk-0")
 SRVR = (REPLIES_DIR / "srvr-3.9.4-follower.txt").read_bytes().replace(b"Connections: 1", b"Connections: 6")

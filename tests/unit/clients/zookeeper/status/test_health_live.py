@@ -25,13 +25,13 @@ from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.diagnosis.diagnose import diagnose_all
 from zktui.core.diagnosis.problem import drop_repetitions
-from zktui.core.health.data_reader import DataReader
-from zktui.core.health.measure import measure_health
-from zktui.core.health.monitor import HealthMonitor
 from zktui.core.interfaces import Success
 from zktui.core.interfaces.deltas import PollResult
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import ServerMode
+from zktui.readers.health.data_reader import DataReader
+from zktui.readers.health.measure import measure_health
+from zktui.readers.health.monitor import HealthMonitor
 
 pytestmark = pytest.mark.cluster
 

@@ -19,10 +19,10 @@ from tests.waiting import wait_until
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces.deltas import PollResult
-from zktui.core.load.clients import ClientMeter
 from zktui.core.load.history import MarkKind
 from zktui.core.load.meter import RATE_SECONDS
-from zktui.core.load.monitor import LoadMonitor
+from zktui.readers.load.clients import ClientMeter
+from zktui.readers.load.monitor import LoadMonitor
 
 pytestmark = pytest.mark.cluster
 

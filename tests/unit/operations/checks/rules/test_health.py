@@ -3,8 +3,8 @@
 from msgspec.structs import replace
 
 from tests.tables import for_each, row
-from tests.unit.core.health.servers import Servers
 from tests.unit.operations.checks.builders import make_exec_result, make_healthy_inventory, with_command_result
+from tests.unit.readers.health.servers import Servers
 from zktui.core.health.model import Health, MemberHealth, Signal, SignalLevel
 from zktui.operations.checks.inventory import cgroup
 from zktui.operations.checks.model import CheckResult

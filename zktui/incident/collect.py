@@ -1,0 +1,186 @@
+"""Collects an ensemble's recent logs, Events and maintenance runs for the incident timeline."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+from zktui.core.cache.view import EnsembleView
+from zktui.core.interfaces import Rejection, Success
+from zktui.core.kube.api_resources import EVENTS
+from zktui.core.kube.events import NODE_EVENTS_NAMESPACE
+from zktui.core.kube.unstructured import Unstructured
+from zktui.incident.client_addresses import name_clients
+from zktui.incident.expected import mark_expected
+from zktui.incident.from_events import convert_kube_events
+from zktui.incident.from_members import MemberFindings, examine_member
+from zktui.incident.log_scan import LogScan
+from zktui.incident.model import EXIT_KIND, IncidentEvent, IncidentSources
+from zktui.incident.repeated_messages import hide_znode_data, list_repeated
+from zktui.incident.timeline import build_timeline, convert_run_steps
+from zktui.maintenance.report.archive import list_runs
+from zktui.maintenance.report.log_markers import drop_other_pods, load_markers
+from zktui.maintenance.state.journal_metadata import parse_context
+from zktui.util.redact import redact_log_line
+from zktui.util.structs import replace
+from zktui.util.text import summarize_names
+
+MAX_RUNS = 50
+"""The number of past maintenance runs that are searched."""
+MAX_REPEATED = 50
+"""The number of repeated messages that are listed."""
+
+
+@dataclass(slots=True)
+class IncidentEvidence:
+    """The collected events, and a message for each source that could not be read."""
+
+    events: list[IncidentEvent] = field(default_factory=list[IncidentEvent])
+    missing: list[str] = field(default_factory=list[str])
+    denied: bool = False
+    """Whether a source is missing because of a missing permission."""
+    timeline: tuple[IncidentEvent, ...] = ()
+    """The events in chronological order."""
+    members: Sequence[MemberFindings] = ()
+    quiet_members: Sequence[str] = ()
+    """The running members whose server has logged nothing at the level INFO."""
+    unlisted_messages: int = 0
+    """How many repeated messages were left out, as the least frequent."""
+
+    @property
+    def notes(self) -> list[str]:
+        """Sentences on what the timeline cannot show, although its sources were read in full."""
+        notes = [self._describe_quiet_logs()] if self.quiet_members else []
+        if self.unlisted_messages:
+            notes.append(f"Only the {MAX_REPEATED} most frequent of the repeated messages are listed.")
+        return notes
+
+    def _describe_quiet_logs(self) -> str:
+        note = (
+            f"{summarize_names(self.quiet_members, 3)} logged no INFO lines. At the log level WARN or ERROR, a log "
+            "shows no elections or expired sessions. At ERROR, it also hides a lost leader and a slow disk."
+        )
+        if all(member.elected_at is None for member in self.members):
+            return f"{note} No server reported when the last election was."
+        return note
+
+
+async def collect_evidence(
+    sources: IncidentSources, view: EnsembleView, since: float, until: float
+) -> IncidentEvidence:
+    """Collect the events between two times in epoch seconds. This only reads, and a failed read raises nothing."""
+    evidence = IncidentEvidence(list(_iter_exits(view, since)))
+    await asyncio.gather(
+        _read_logs(sources, view, since, evidence),
+        _read_events(sources, view, since=since, until=until, evidence=evidence),
+        _read_runs(sources, view, since, evidence),
+        _examine_members(sources, view, since, evidence),
+    )
+    _add_unlogged_election(evidence)
+    timeline = build_timeline(event for event in evidence.events if event.until >= since)
+    evidence.timeline = mark_expected(timeline, view)
+    return evidence
+
+
+async def _examine_members(
+    sources: IncidentSources, view: EnsembleView, since: float, evidence: IncidentEvidence
+) -> None:
+    lookups = [examine_member(sources, view.ensemble, member.pod, since) for member in view.members]
+    evidence.members = await asyncio.gather(*lookups)
+
+
+def _add_unlogged_election(evidence: IncidentEvidence) -> None:
+    for member in evidence.members:
+        is_logged = any(event.kind == "leads" and event.member == member.name for event in evidence.events)
+        election = member.to_election()
+        if election is not None and not is_logged:
+            evidence.events.append(election)
+
+
+def _iter_exits(view: EnsembleView, since: float) -> Iterator[IncidentEvent]:
+    for member in view.members:
+        pod = member.pod
+        for ended in pod.list_exits(since):
+            text = ended.describe(view.ensemble.get_owner_group(pod).container)
+            if pod.restarts > 1:
+                text += f"; the pod has {pod.restarts} restarts"
+            yield IncidentEvent(
+                timestamp=ended.finished_at,
+                until=ended.finished_at,
+                kind=EXIT_KIND,
+                member=pod.name,
+                text=text[0].upper() + text[1:],
+                severe=True,
+                source="pod",
+            )
+
+
+async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float, evidence: IncidentEvidence) -> None:
+    """Read each member's logs independently, so that one on a dead node does not hold up the others."""
+    pods = [member.pod for member in view.members if member.pod.has_log]
+    scans = [LogScan(sources.logs, pod, view.ensemble.get_log_container(pod)) for pod in pods]
+    await asyncio.gather(*(scan.run(since) for scan in scans))
+
+    repeated = list_repeated(scan.scanner.count_other_messages() for scan in scans)
+    evidence.unlisted_messages = len(repeated[MAX_REPEATED:])
+    events = [*(event for scan in scans for event in scan.list_events()), *repeated[:MAX_REPEATED]]
+    named_events = await name_clients([_redact_lines(event) for event in events], sources.pods)
+    evidence.events += named_events  # Other readers add to the list during the lookups.
+
+    for scan in scans:
+        evidence.missing += scan.missing
+        evidence.denied = evidence.denied or scan.denied
+    evidence.quiet_members = [scan.pod.name for scan in scans if scan.is_quiet]
+
+    for pod in pods:
+        if pod.created_at is not None and pod.created_at > since:
+            location = f" on {pod.node}" if pod.node else ""
+            message = f"Pod created{location}; earlier logs unavailable"
+            event = IncidentEvent(
+                timestamp=pod.created_at,
+                until=pod.created_at,
+                kind="reborn",
+                member=pod.name,
+                text=message,
+                source="pod",
+            )
+            evidence.events.append(event)
+
+
+def _redact_lines(event: IncidentEvent) -> IncidentEvent:
+    lines = (replace(line, text=redact_log_line(hide_znode_data(line.text))) for line in event.lines)
+    return replace(event, lines=tuple(lines))
+
+
+async def _read_events(
+    sources: IncidentSources, view: EnsembleView, since: float, until: float, evidence: IncidentEvidence
+) -> None:
+    if sources.objects is None:
+        return
+    documents: list[Unstructured] = []
+    for namespace in dict.fromkeys((view.ensemble.namespace, NODE_EVENTS_NAMESPACE)):
+        reply = await sources.objects.list(EVENTS, namespace)
+        if isinstance(reply, Success):
+            documents += reply.value
+            continue
+        reason = reply.message if isinstance(reply, Rejection) else reply.error
+        evidence.missing.append(f"Kubernetes Events in {namespace}: {reason}")
+        evidence.denied = evidence.denied or (isinstance(reply, Rejection) and reply.is_forbidden)
+
+    pods = [member.pod for member in view.members]
+    names = {pod.name for pod in pods}
+    nodes = {pod.node for pod in pods}
+    evidence.events += convert_kube_events(documents, names, nodes=nodes, since=since, until=until, current_pods=pods)
+
+
+async def _read_runs(sources: IncidentSources, view: EnsembleView, since: float, evidence: IncidentEvidence) -> None:
+    members = {member.pod.name for member in view.members}
+    for run in await asyncio.to_thread(list_runs, sources.state_dir, MAX_RUNS):
+        if run.report is None or run.report.ended_at < since:
+            continue
+        context = parse_context(run.report.plan)
+        if context is None or context.server == sources.server:
+            steps = await asyncio.to_thread(load_markers, run.paths)
+            steps = drop_other_pods(steps, view.ensemble.namespace, members)
+            evidence.events += convert_run_steps(run.id, run.report.user.partition(" ")[0], steps)

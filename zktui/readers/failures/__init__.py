@@ -1,0 +1,1 @@
+"""Reads the Events and the logs of members that fail."""

@@ -1,0 +1,1 @@
+"""Takes the readings that `core.health` judges."""

@@ -1,0 +1,1 @@
+"""Takes the readings from which `core.load` derives the load, and finds the clients behind it."""
