@@ -8,7 +8,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from zktui.core.zookeeper.server_address import is_ip_address
-from zktui.incident.model import REPEATED_KIND, IncidentEvent, LoggedClient
+from zktui.incident.model import (
+    EventKind,
+    IncidentEvent,
+    LoggedClient,
+)
 from zktui.readers.load.client_pods import ClientPods, PodLocator, get_ip, is_loopback
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names
@@ -47,7 +51,7 @@ async def name_clients(events: Sequence[IncidentEvent], cluster: PodLocator) -> 
 
 def _name_event_clients(event: IncidentEvent, pods: ClientPods) -> IncidentEvent:
     clients = tuple(_name_client(client, pods) for client in event.clients)
-    if event.kind == REPEATED_KIND:  # A quote stays as it was logged.
+    if event.kind is EventKind.REPEATED:  # A quote stays as it was logged.
         text = event.text + "".join(f"; {client.ip} is {client.host}" for client in clients if client.host)
     else:
         text = event.text.removesuffix(format_clients(event.clients)) + format_clients(clients)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from zktui.core.cache.view import EnsembleView
@@ -16,7 +16,12 @@ from zktui.incident.expected import mark_expected
 from zktui.incident.from_events import convert_kube_events
 from zktui.incident.from_members import MemberFindings, examine_member
 from zktui.incident.log_scan import LogScan
-from zktui.incident.model import EXIT_KIND, IncidentEvent, IncidentSources
+from zktui.incident.model import (
+    EventKind,
+    EventSource,
+    IncidentEvent,
+    IncidentSources,
+)
 from zktui.incident.repeated_messages import hide_znode_data, list_repeated
 from zktui.incident.timeline import build_timeline, convert_run_steps
 from zktui.maintenance.report.archive import list_runs
@@ -47,11 +52,22 @@ class IncidentEvidence:
     """The running members whose server has logged nothing at the level INFO."""
     unlisted_messages: int = 0
     """How many repeated messages were left out, as the least frequent."""
+    epochs: set[int] = field(default_factory=set[int])
+    """The epochs that the period's logs mention, and the current one."""
+
+    @property
+    def epoch_rise(self) -> int:
+        """By how much the epoch has risen at least, if the logs of deleted pods are gone. Otherwise 0."""
+        has_new_pods = any(event.kind is EventKind.POD_CREATED for event in self.timeline)
+        return max(self.epochs) - min(self.epochs) if has_new_pods and self.epochs else 0
 
     @property
     def notes(self) -> list[str]:
         """Sentences on what the timeline cannot show, although its sources were read in full."""
         notes = [self._describe_quiet_logs()] if self.quiet_members else []
+        if self.epoch_rise:
+            rise = f"the epoch rose by {self.epoch_rise}, from {min(self.epochs)} to {max(self.epochs)}"
+            notes.append(f"The logs of deleted pods are gone. According to the others, {rise}.")
         if self.unlisted_messages:
             notes.append(f"Only the {MAX_REPEATED} most frequent of the repeated messages are listed.")
         return notes
@@ -59,7 +75,7 @@ class IncidentEvidence:
     def _describe_quiet_logs(self) -> str:
         note = (
             f"{summarize_names(self.quiet_members, 3)} logged no INFO lines. At the log level WARN or ERROR, a log "
-            "shows no elections or expired sessions. At ERROR, it also hides a lost leader and a slow disk."
+            "shows no elections or expired sessions. At ERROR, it also hides a lost leader and a slow fsync."
         )
         if all(member.elected_at is None for member in self.members):
             return f"{note} No server reported when the last election was."
@@ -67,9 +83,16 @@ class IncidentEvidence:
 
 
 async def collect_evidence(
-    sources: IncidentSources, view: EnsembleView, since: float, until: float
+    sources: IncidentSources,
+    view: EnsembleView,
+    since: float,
+    until: float,
+    polled_view: Awaitable[EnsembleView] | None = None,
 ) -> IncidentEvidence:
-    """Collect the events between two times in epoch seconds. This only reads, and a failed read raises nothing."""
+    """Collect the events between two times in epoch seconds. This only reads, and a failed read raises nothing.
+
+    If the members have not been polled yet, pass a task that returns the view with their roles and settings.
+    """
     evidence = IncidentEvidence(list(_iter_exits(view, since)))
     await asyncio.gather(
         _read_logs(sources, view, since, evidence),
@@ -77,10 +100,19 @@ async def collect_evidence(
         _read_runs(sources, view, since, evidence),
         _examine_members(sources, view, since, evidence),
     )
+    if polled_view is not None:
+        view = await polled_view
+
     _add_unlogged_election(evidence)
+    evidence.epochs.add(max(_list_current_epochs(view), default=0))
+    evidence.epochs.discard(0)
     timeline = build_timeline(event for event in evidence.events if event.until >= since)
     evidence.timeline = mark_expected(timeline, view)
     return evidence
+
+
+def _list_current_epochs(view: EnsembleView) -> list[int]:
+    return [member.report.zxid.epoch for member in view.members if member.report.zxid is not None]
 
 
 async def _examine_members(
@@ -92,7 +124,7 @@ async def _examine_members(
 
 def _add_unlogged_election(evidence: IncidentEvidence) -> None:
     for member in evidence.members:
-        is_logged = any(event.kind == "leads" and event.member == member.name for event in evidence.events)
+        is_logged = any(event.kind is EventKind.LEADS and event.member == member.name for event in evidence.events)
         election = member.to_election()
         if election is not None and not is_logged:
             evidence.events.append(election)
@@ -108,11 +140,11 @@ def _iter_exits(view: EnsembleView, since: float) -> Iterator[IncidentEvent]:
             yield IncidentEvent(
                 timestamp=ended.finished_at,
                 until=ended.finished_at,
-                kind=EXIT_KIND,
+                kind=EventKind.EXITED,
                 member=pod.name,
                 text=text[0].upper() + text[1:],
                 severe=True,
-                source="pod",
+                source=EventSource.POD,
             )
 
 
@@ -130,6 +162,7 @@ async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float,
 
     for scan in scans:
         evidence.missing += scan.missing
+        evidence.epochs |= scan.scanner.list_epochs()
         evidence.denied = evidence.denied or scan.denied
     evidence.quiet_members = [scan.pod.name for scan in scans if scan.is_quiet]
 
@@ -140,10 +173,11 @@ async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float,
             event = IncidentEvent(
                 timestamp=pod.created_at,
                 until=pod.created_at,
-                kind="reborn",
+                kind=EventKind.POD_CREATED,
                 member=pod.name,
                 text=message,
-                source="pod",
+                node=pod.node,
+                source=EventSource.POD,
             )
             evidence.events.append(event)
 

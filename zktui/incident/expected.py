@@ -8,9 +8,18 @@ from typing import NamedTuple
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.quorum_verifier import majority_size
-from zktui.incident.model import EXIT_KIND, IncidentEvent
-from zktui.incident.quorum_loss import ROLE_KINDS, QuorumLoss, find_quorum_losses, list_role_changes
-from zktui.incident.timeline import CAUSE_WINDOW
+from zktui.incident.expiries import separate_uncommitted_expiries
+from zktui.incident.model import (
+    ROLE_KINDS,
+    STOP_KINDS,
+    SYNC_KINDS,
+    EventKind,
+    EventSource,
+    IncidentEvent,
+)
+from zktui.incident.quorum_loss import QuorumLoss, find_quorum_losses
+from zktui.incident.timeline import CAUSE_WINDOW, sort_events
+from zktui.incident.voters import count_voters, get_sync_timeout, list_observers
 from zktui.maintenance.model.run import JournalKind
 from zktui.util.structs import replace
 
@@ -21,8 +30,6 @@ MAX_PLANNED_LOSS = 10.0
 """An election that takes more seconds is an incident, even if a maintenance began it."""
 CLOCK_SLACK = 5.0
 """Seconds by which a journal's times may differ from the cluster's. Kubernetes also drops fractions of a second."""
-_SYNC_KINDS = ("snap", "diff", "trunc")
-_STOP_KINDS = (EXIT_KIND, "Killing", "Evicted", "Preempted", "TaintManagerEviction", JournalKind.EVICT)
 _MOVE_KINDS = ("Unhealthy", "FailedScheduling", "FailedAttachVolume", "FailedMount")
 
 
@@ -35,20 +42,30 @@ class _Period(NamedTuple):
 
 
 def mark_expected(timeline: Sequence[IncidentEvent], view: EnsembleView) -> tuple[IncidentEvent, ...]:
-    """Return the timeline with the events of a normal start as not severe, and those of a maintenance as planned."""
-    events = [replace(event, severe=False) if _is_normal_start(event, timeline, view) else event for event in timeline]
-    losses = list(_iter_planned_losses(events, count_voters(view)))
-    return tuple(replace(event, is_planned=True) if _is_planned(event, events, losses) else event for event in events)
+    """Return the timeline with the events of a normal start as not severe, and those of a maintenance as planned.
+
+    The role changes that say nothing about the quorum are removed: those of observers, and of a normal start.
+    """
+    observers = list_observers(view)
+    events = [replace(event, role_changes=()) if event.member in observers else event for event in timeline]
+    events = [_mark_normal(event) if _is_normal_start(event, events, view) else event for event in events]
+
+    losses = list(find_quorum_losses(events, count_voters(view), get_sync_timeout(view)))
+    events = sort_events(separate_uncommitted_expiries(events, losses))
+    planned = list(_iter_planned_losses(events, losses))
+    return tuple(replace(event, is_planned=True) if _is_planned(event, events, planned) else event for event in events)
 
 
-def count_voters(view: EnsembleView) -> int:
-    return view.quorum.voters or len(view.members)
+def _mark_normal(event: IncidentEvent) -> IncidentEvent:
+    """A server that was starting has not had a leader yet, so it cannot have lost one."""
+    role_changes = () if event.kind is EventKind.LEADER_LOST else event.role_changes
+    return replace(event, severe=False, role_changes=role_changes)
 
 
 def _is_normal_start(event: IncidentEvent, timeline: Sequence[IncidentEvent], view: EnsembleView) -> bool:
-    if event.kind == "leader-lost":
+    if event.kind is EventKind.LEADER_LOST:
         return _is_retried_join(event, timeline)
-    if event.kind != "leads" or event.count > 1:
+    if event.kind is not EventKind.LEADS or event.count > 1 or any(change.has_failed for change in event.role_changes):
         return False
 
     earlier = [other for other in timeline if other.timestamp < event.timestamp]
@@ -58,25 +75,31 @@ def _is_normal_start(event: IncidentEvent, timeline: Sequence[IncidentEvent], vi
 
 
 def _is_disruption(event: IncidentEvent, timeline: Sequence[IncidentEvent]) -> bool:
-    if event.kind == "leader-lost":
+    if event.kind is EventKind.LEADER_LOST:
         return not _is_retried_join(event, timeline)
-    return event.kind in ("leads", "stepped-down", *_STOP_KINDS)
+    return event.kind in (EventKind.LEADS, EventKind.STEPPED_DOWN, *STOP_KINDS)
 
 
 def _is_retried_join(event: IncidentEvent, timeline: Sequence[IncidentEvent]) -> bool:
     """A server that starts together with others may first follow one that does not become the leader."""
     own = [other for other in timeline if other.member == event.member]
-    starts = [other.timestamp for other in own if other.kind == "started" and other.timestamp <= event.timestamp]
+    starts = [
+        other.timestamp
+        for other in own
+        if other.kind is EventKind.SERVER_STARTED and other.timestamp <= event.timestamp
+    ]
     if not starts:
         return False
-    joins = [other.timestamp for other in own if other.kind in (*_SYNC_KINDS, "leads")]
+    joins = [other.timestamp for other in own if other.kind in (*SYNC_KINDS, EventKind.LEADS)]
     joined_at = min((time for time in joins if time >= starts[-1]), default=math.inf)
     return event.until <= joined_at <= starts[-1] + JOINING_SECONDS
 
 
 def _has_just_formed(elected_at: float, timeline: Sequence[IncidentEvent], view: EnsembleView) -> bool:
     """Return whether a majority started just before an election, and no member had been running for longer."""
-    starts = [(event.member, event.timestamp) for event in timeline if event.kind in ("started", "Started")]
+    starts = [
+        (event.member, event.timestamp) for event in timeline if event.kind in (EventKind.SERVER_STARTED, "Started")
+    ]
     for member in view.members:
         started_at = member.pod.get_start_time(view.ensemble.get_owner_group(member.pod).container)
         if started_at is not None:
@@ -84,23 +107,22 @@ def _has_just_formed(elected_at: float, timeline: Sequence[IncidentEvent], view:
 
     if any(time < elected_at - FORMING_SECONDS for _, time in starts):
         return False
-    founders = {name for name, time in starts if time <= elected_at}
+    founders = {name for name, time in starts if time <= elected_at} - list_observers(view)
     return len(founders) >= majority_size(count_voters(view))
 
 
-def _iter_planned_losses(timeline: Sequence[IncidentEvent], voters: int) -> Iterator[QuorumLoss]:
+def _iter_planned_losses(timeline: Sequence[IncidentEvent], losses: Sequence[QuorumLoss]) -> Iterator[QuorumLoss]:
     """Yield the election that follows each eviction of a leader."""
-    losses = list(find_quorum_losses(timeline, voters))
     for eviction in _list_evictions(timeline):
         start = eviction.timestamp - CLOCK_SLACK
         end = _find_end(eviction, timeline, JournalKind.DELETED) or eviction.timestamp + CAUSE_WINDOW
-        loss = next((loss for loss in losses if start <= loss.started_at <= end + CLOCK_SLACK), None)
-        if loss is None or loss.ended_at is None or loss.ended_at - loss.started_at > MAX_PLANNED_LOSS:
+        loss = next((loss for loss in losses if start <= loss.noticed_at <= end + CLOCK_SLACK), None)
+        if loss is None or loss.ended_at is None or loss.seconds > MAX_PLANNED_LOSS:
             continue
 
         # If another member failed at that time, the evicted one need not have been the leader.
         others = [event for event in timeline if event.member != eviction.member]
-        failures = [event for event in others if event.kind in ("stepped-down", *_STOP_KINDS)]
+        failures = [event for event in others if event.kind in (EventKind.STEPPED_DOWN, *STOP_KINDS)]
         if not any(
             start <= event.timestamp <= loss.ended_at and not _is_evicted(event, timeline) for event in failures
         ):
@@ -108,9 +130,9 @@ def _iter_planned_losses(timeline: Sequence[IncidentEvent], voters: int) -> Iter
 
 
 def _is_planned(event: IncidentEvent, timeline: Sequence[IncidentEvent], losses: Sequence[QuorumLoss]) -> bool:
-    if event.source == "maintenance" or _is_evicted(event, timeline):
+    if event.source is EventSource.MAINTENANCE or _is_evicted(event, timeline):
         return True
-    if event.node and event.source == "event":
+    if event.concerns_node:
         return _is_in_maintenance(event, timeline)
 
     periods: list[_Period] = []
@@ -137,7 +159,7 @@ def _iter_moves(member: str, timeline: Sequence[IncidentEvent], last_step: Journ
 
 def _is_in_maintenance(event: IncidentEvent, timeline: Sequence[IncidentEvent]) -> bool:
     """Return whether a node's Event, such as its reboot, lies between its drain and its uncordon."""
-    steps = [step for step in timeline if step.source == "maintenance" and step.node == event.node]
+    steps = [step for step in timeline if step.source is EventSource.MAINTENANCE and step.node == event.node]
     for drain in steps:
         uncordons = [step for step in steps if step.kind == JournalKind.UNCORDON and step.timestamp >= drain.timestamp]
         end = uncordons[0].timestamp if uncordons else steps[-1].timestamp
@@ -157,5 +179,5 @@ def _find_end(eviction: IncidentEvent, timeline: Sequence[IncidentEvent], kind: 
 
 def _lies_within(event: IncidentEvent, periods: Sequence[_Period]) -> bool:
     """Return whether each occurrence whose time is known lies in one of the periods."""
-    times = [event.timestamp, event.until, *(change.timestamp for change in list_role_changes([event]))]
+    times = [event.timestamp, event.until, *(change.timestamp for change in event.role_changes)]
     return all(any(period.contains(time) for period in periods) for time in times)

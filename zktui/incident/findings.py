@@ -7,13 +7,29 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
+from zktui.core.cache.view import EnsembleView
 from zktui.incident.episodes import Episode, list_episodes
-from zktui.incident.model import REPEATED_KIND, IncidentEvent
-from zktui.incident.quorum_loss import QuorumLoss, find_quorum_losses, list_role_changes
+from zktui.incident.expected import CLOCK_SLACK
+from zktui.incident.lifecycles import ROUNDING_SECONDS
+from zktui.incident.model import (
+    LEAVE_KINDS,
+    EventKind,
+    IncidentEvent,
+)
+from zktui.incident.quorum_loss import (
+    SAME_ELECTION_SECONDS,
+    QuorumLoss,
+    StartBasis,
+    find_quorum_losses,
+    list_role_changes,
+)
+from zktui.incident.voters import count_voters, get_sync_timeout
 from zktui.maintenance.model.run import JournalKind
+from zktui.util.structs import replace
 
-SAME_ELECTION_SECONDS = 10.0
-"""The most time between the lines that a leader and its followers log for one election."""
+TROUBLE_SECONDS = 15.0
+"""A leader that had one of these problems so shortly before it was lost may have stopped answering then."""
+_TROUBLE_KINDS = (EventKind.SLOW_FSYNC, EventKind.JVM_PAUSE, EventKind.OUT_OF_MEMORY, "Unhealthy")
 
 
 class Elections(NamedTuple):
@@ -44,13 +60,19 @@ class Findings(Struct, frozen=True, kw_only=True):
         return _find_worst(self.losses)
 
 
-def summarize_timeline(timeline: Sequence[IncidentEvent], voters: int) -> Findings:
-    severe = [event for event in timeline if event.severe and not event.is_planned and event.kind != REPEATED_KIND]
-    repeated = [event for event in timeline if event.kind == REPEATED_KIND]
+def summarize_timeline(timeline: Sequence[IncidentEvent], view: EnsembleView) -> Findings:
+    severe = [event for event in timeline if event.is_problem and event.kind is not EventKind.REPEATED]
+    repeated = [event for event in timeline if event.kind is EventKind.REPEATED]
 
-    all_losses = list(find_quorum_losses(timeline, voters))
-    planned_losses = [loss for loss in all_losses if _is_planned(loss, timeline)]
-    losses = [loss for loss in all_losses if loss not in planned_losses]
+    losses: list[QuorumLoss] = []
+    planned_losses: list[QuorumLoss] = []
+    for loss in find_quorum_losses(timeline, count_voters(view), get_sync_timeout(view)):
+        if _is_planned(loss, timeline):
+            planned_losses.append(loss)
+        elif loss.basis is StartBasis.LOGGED and _follows_trouble(loss, severe):
+            losses.append(replace(loss, basis=StartBasis.AFTER_TROUBLE))
+        else:
+            losses.append(loss)
 
     outages = [Episode(loss.started_at, loss.ended_at or loss.started_at) for loss in losses]
     episodes = list_episodes(severe, outages)
@@ -68,8 +90,18 @@ def summarize_timeline(timeline: Sequence[IncidentEvent], voters: int) -> Findin
 
 def _is_planned(loss: QuorumLoss, timeline: Sequence[IncidentEvent]) -> bool:
     """Return whether the lines with which the loss began belong to a maintenance."""
-    starts = (event for event in timeline if event.kind in ("leader-lost", "stepped-down"))
-    return any(event.is_planned and event.timestamp <= loss.started_at <= event.until for event in starts)
+    starts = (event for event in timeline if event.kind in LEAVE_KINDS)
+    return any(event.is_planned and event.timestamp <= loss.noticed_at <= event.until for event in starts)
+
+
+def _follows_trouble(loss: QuorumLoss, severe: Sequence[IncidentEvent]) -> bool:
+    """A leader that is killed before its followers give up on it leaves them no timeout to log."""
+    for event in severe:
+        is_leader_problem = event.kind in _TROUBLE_KINDS and loss.leader in (None, event.member)
+        is_earlier = event.timestamp < loss.started_at - ROUNDING_SECONDS
+        if is_leader_problem and is_earlier and event.until >= loss.started_at - TROUBLE_SECONDS:
+            return True
+    return False
 
 
 def _find_worst(losses: Sequence[QuorumLoss]) -> QuorumLoss | None:
@@ -84,7 +116,7 @@ def _choose_main_episode(
 ) -> Episode | None:
     if (loss := _find_worst(losses)) is not None:
         return next(episode for episode in episodes if episode.start <= loss.started_at <= episode.end)
-    elections = [event for event in severe if event.kind == "leads"]
+    elections = [event for event in severe if event.kind is EventKind.LEADS]
     with_election = [episode for episode in episodes if episode.select(elections)]
     return next(reversed(with_election or episodes), None)
 
@@ -92,15 +124,37 @@ def _choose_main_episode(
 def _count_elections(
     timeline: Sequence[IncidentEvent], losses: Sequence[QuorumLoss], planned_losses: Sequence[QuorumLoss]
 ) -> Elections:
-    wins = [event for event in timeline if event.kind == "leads"]
+    wins = [event for event in timeline if event.kind is EventKind.LEADS]
     win_times = [change.timestamp for change in list_role_changes(wins)]
 
     def count_unlogged(candidates: Sequence[QuorumLoss]) -> int:
         """Count the elections that only followers have logged, because the winner's pod is gone."""
-        ends = [loss.ended_at for loss in candidates if loss.ended_at is not None]
+        ends = [loss.elected_at for loss in candidates if loss.elected_at is not None]
         return sum(all(abs(end - time) > SAME_ELECTION_SECONDS for time in win_times) for end in ends)
 
     at_start = sum(event.count for event in wins if not event.severe)
     planned = sum(event.count for event in wins if event.severe and event.is_planned)
     other = sum(event.count for event in wins) - at_start - planned
-    return Elections(at_start, planned + count_unlogged(planned_losses), other + count_unlogged(losses))
+    planned += count_unlogged(planned_losses) + len(list_journal_elections(timeline))
+    return Elections(at_start, planned, other + count_unlogged(losses))
+
+
+def list_journal_elections(timeline: Sequence[IncidentEvent]) -> list[IncidentEvent]:
+    """Return the changes of leader that a run saw after an eviction, and that are in no log that is left."""
+    logged_times = [change.timestamp for change in list_role_changes(timeline) if change.kind is EventKind.LEADS]
+    logged_times += [event.timestamp for event in timeline if event.kind is EventKind.LEADER_LOST]
+
+    elections: list[IncidentEvent] = []
+    is_moving = False
+    for event in timeline:
+        if event.kind in (JournalKind.EVICT, JournalKind.REJOINED, JournalKind.DONE):
+            is_moving = event.kind is JournalKind.EVICT
+        elif is_moving and is_leader_change(event):
+            max_distance = SAME_ELECTION_SECONDS + CLOCK_SLACK
+            if all(abs(event.timestamp - time) > max_distance for time in logged_times):
+                elections.append(event)
+    return elections
+
+
+def is_leader_change(event: IncidentEvent) -> bool:
+    return event.step is not None and event.step.entry.code == "leader-changed"

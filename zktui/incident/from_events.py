@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 
 from zktui.core.kube.events import ObservedEvent, decode_event
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured
+from zktui.incident.episodes import EPISODE_GAP
 from zktui.incident.lifecycles import Lifecycles
-from zktui.incident.model import IncidentEvent
+from zktui.incident.model import EventSource, IncidentEvent
+from zktui.util.structs import replace
 from zktui.util.text import format_age
 
 _ROUTINE_REASONS = frozenset(
@@ -29,6 +31,12 @@ _REASON_DESCRIPTIONS = {
 }
 _SELF_EXPLANATORY_REASONS = frozenset({"Killing", "Started", "Unhealthy", "BackOff", "NodeNotReady", "Rebooted"})
 """The reasons whose messages say everything, such as "Readiness probe failed"."""
+_DISTINCT_REASONS = ("Started", "Killing", "Starting", "Rebooted")
+"""Each occurrence of these is an event of its own, however soon it follows the one before."""
+MAX_REPEAT_INTERVAL = 30.0
+"""The most seconds, on average, between the reports of a condition that lasts, such as a failing probe."""
+PULL_WARNING_REASON = "FailedToRetrieveImagePullSecret"
+"""The kubelet repeats this for a running pod too, although it pulls no image."""
 _SCHEDULED_PATTERN = re.compile(r"Successfully assigned \S+ to (\S+)")
 
 
@@ -45,56 +53,72 @@ def convert_kube_events(
     decoded = map(decode_event, documents)
     events = [event for event in decoded if event.object_name in names_by_kind.get(event.object_kind, ())]
     lifecycles = Lifecycles(events, current_pods)
-    converted = (_convert_event(event, since, until, lifecycles) for event in events)
-    return [event for event in converted if event is not None]
+    failed_pulls = {event.object_uid for event in events if event.reason == "Failed"}
+
+    converted: list[IncidentEvent] = []
+    for event in events:
+        if event.reason in _ROUTINE_REASONS:
+            continue
+        is_harmless = event.reason == PULL_WARNING_REASON and event.object_uid not in failed_pulls
+        for part in _split_event(event, since, lifecycles):
+            if part.until >= since and part.timestamp <= until:
+                converted.append(replace(part, severe=False) if is_harmless else part)
+    return converted
 
 
-def _convert_event(event: ObservedEvent, since: float, until: float, lifecycles: Lifecycles) -> IncidentEvent | None:
-    """Convert the Event of a pod or a node. Return None if it is routine, or outside the period."""
-    reason = event.reason
-    if reason in _ROUTINE_REASONS:
-        return None
+def _split_event(event: ObservedEvent, since: float, lifecycles: Lifecycles) -> Iterator[IncidentEvent]:
+    """Yield the Event as a whole if its occurrences belong together, and otherwise its first and its last.
+
+    Kubernetes counts equal Events however far apart they are, and dates only those two.
+    """
     last = event.last_seen
-    if last is None or last < since:
-        return None
+    if last is None:
+        return
     first = event.first_seen or last
-    if first > until:
-        return None
+    first_part = _convert_occurrence(event, first, lifecycles)
+    last_part = _convert_occurrence(event, last, lifecycles)
 
-    name = event.object_name
-    is_pod = event.object_kind == "Pod"
+    ends_normal_start = last_part.severe and not first_part.severe
+    if first == last or (first >= since and _is_continuous(event, last - first) and not ends_normal_start):
+        yield replace(first_part, until=last, count=event.count)
+        return
+
+    if event.count > 1:
+        yield first_part
+    is_first_listed = event.count == 2 and first >= since
+    if event.count == 1 or is_first_listed:
+        yield last_part
+    else:
+        yield replace(last_part, text=f"{last_part.text} (the last of {event.count} in {format_age(last - first)})")
+
+
+def _is_continuous(event: ObservedEvent, seconds: float) -> bool:
+    if event.reason in _DISTINCT_REASONS:
+        return False
+    return seconds <= max(EPISODE_GAP, MAX_REPEAT_INTERVAL * (event.count - 1))
+
+
+def _convert_occurrence(event: ObservedEvent, time: float, lifecycles: Lifecycles) -> IncidentEvent:
     message = " ".join(event.message.split()).removesuffix(":")
-    text = _describe_event(reason, message)
-    if not is_pod:
-        text = f"{name}: {text}"
-
-    count = event.count
-    is_first_normal = lifecycles.explains(event, first)
-    is_last_normal = lifecycles.explains(event, last)
-    only_last_counts = first < since or (is_first_normal and not is_last_normal)
-    if only_last_counts:
-        if count > 1:
-            text += f" (the last of {count} in {format_age(last - first)})"
-        first = last
-        count = 1
-    is_normal = is_last_normal and (is_first_normal or only_last_counts)
-
-    return IncidentEvent(
-        timestamp=first,
-        until=last,
-        kind=reason,
-        member=name if is_pod else "",
+    text = _describe_event(event.reason, message)
+    is_abnormal = event.is_warning and not lifecycles.explains(event, time)
+    converted = IncidentEvent(
+        timestamp=time,
+        until=time,
+        kind=event.reason,
+        member=event.object_name,
         text=text,
-        severe=(event.is_warning and not is_normal) or reason == "Killing",
-        count=count,
-        source="event",
-        node="" if is_pod else name,
+        severe=is_abnormal or event.reason == "Killing",
+        source=EventSource.KUBERNETES,
     )
+    if event.object_kind != "Pod":
+        return replace(converted, member="", node=event.object_name, text=f"{event.object_name}: {text}")
+    if event.reason == "Scheduled" and (match := _SCHEDULED_PATTERN.fullmatch(message)):
+        return replace(converted, node=match[1], text=f"Scheduled on {match[1]}")
+    return converted
 
 
 def _describe_event(reason: str, message: str) -> str:
-    if reason == "Scheduled" and (match := _SCHEDULED_PATTERN.fullmatch(message)):
-        return f"Scheduled on {match[1]}"
     if message and reason in _SELF_EXPLANATORY_REASONS:
         return message
     description = _REASON_DESCRIPTIONS.get(reason, reason)

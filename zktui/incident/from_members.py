@@ -9,7 +9,13 @@ from dataclasses import dataclass
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.types import Ensemble, Member, ServerMode
-from zktui.incident.model import IncidentEvent, IncidentSources
+from zktui.incident.model import (
+    EventKind,
+    EventSource,
+    IncidentEvent,
+    IncidentSources,
+    RoleChange,
+)
 from zktui.readers.failures.log_quotes import QuoteReader
 
 POLL_TIMEOUT = 3.0
@@ -33,11 +39,12 @@ class MemberFindings:
         return IncidentEvent(
             timestamp=self.elected_at,
             until=self.elected_at,
-            kind="leads",
+            kind=EventKind.LEADS,
             member=self.name,
             text="Elected leader, according to its leader_uptime",
             severe=True,
-            source="server",
+            source=EventSource.SERVER,
+            role_changes=(RoleChange(self.elected_at, EventKind.LEADS, self.name),),
         )
 
 

@@ -10,8 +10,13 @@ from zktui.core.diagnosis.problem import Problem
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.incident.collect import IncidentEvidence
 from zktui.incident.findings import Elections, Findings
-from zktui.incident.model import EXIT_KIND, IncidentEvent, get_problem_label
-from zktui.incident.quorum_loss import ROLE_KINDS, QuorumLoss
+from zktui.incident.model import (
+    ROLE_KINDS,
+    EventKind,
+    IncidentEvent,
+    get_problem_label,
+)
+from zktui.incident.quorum_loss import QuorumLoss, StartBasis, get_lost_leader
 from zktui.util.document import Styled, TextStyle
 from zktui.util.text import format_count, format_duration, summarize_names
 
@@ -22,10 +27,15 @@ def build_headline(
     """Say what went wrong, the worst first. A maintenance comes first only if nothing did."""
     sentences = list(_iter_loss_sentences(view, findings.losses))
     style = TextStyle.BAD if sentences else TextStyle.WARNING
+    if (loss := findings.worst_loss) is not None and loss.is_leader_silent:
+        leader = get_lost_leader(loss, view)
+        sentences.append(f"The leader {leader} stopped answering." if leader else "The leader stopped answering.")
     maintenance = list(_iter_maintenance_sentences(findings))
 
     if findings.elections.other:
         sentences.append(f"{format_count(findings.elections.total, 'leader election')}{qualify(findings.elections)}.")
+    if evidence.epoch_rise > findings.elections.total:
+        sentences.append(f"The epoch rose by {evidence.epoch_rise}, so elections are missing from the logs.")
     sentences += _iter_problem_sentences(findings)
     if findings.severe and not sentences:
         sentences.append("A member lost its connection to the leader.")
@@ -46,6 +56,16 @@ def qualify(elections: Elections) -> str:
     parts = {"at the start": elections.at_start, "planned": elections.planned}
     texts = [name if count == elections.total else f"{count} {name}" for name, count in parts.items() if count]
     return f" ({', '.join(texts)})" if texts else ""
+
+
+def describe_length(losses: Sequence[QuorumLoss]) -> str:
+    """Return the total length of losses that have ended, and how well it is known."""
+    duration = format_duration(sum(loss.seconds for loss in losses))
+    if any(loss.basis.is_lower_bound for loss in losses):
+        return f"at least {duration}"
+    if any(loss.basis is StartBasis.TIMEOUT for loss in losses):
+        return f"an estimated {duration}"
+    return f"about {duration}"
 
 
 def describe_exit(event: IncidentEvent) -> str:
@@ -78,7 +98,7 @@ def _iter_problem_sentences(findings: Findings) -> Iterator[str]:
         return
     problems = [event for event in findings.severe if event.kind not in ROLE_KINDS]
     related = findings.main_episode.select(problems)
-    exits = [event for event in related if event.kind == EXIT_KIND]
+    exits = [event for event in related if event.kind is EventKind.EXITED]
     labels = _list_labels(related)
 
     loss = findings.worst_loss
@@ -122,4 +142,4 @@ def _iter_loss_sentences(view: EnsembleView, losses: Sequence[QuorumLoss]) -> It
         is_restored = view.quorum.health is QuorumHealth.QUORUM
         yield "Quorum was lost and is now restored." if is_restored else "Quorum was lost; no recovery found."
     elif losses:
-        yield f"Quorum was lost for about {format_duration(sum(loss.seconds for loss in losses))}."
+        yield f"Quorum was lost for {describe_length(losses)}."

@@ -12,7 +12,10 @@ from zktui.core.kube.objects import Pod
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import is_server_info
 from zktui.incident.from_logs import IncidentScanner
-from zktui.incident.model import IncidentEvent
+from zktui.incident.model import (
+    EventKind,
+    IncidentEvent,
+)
 from zktui.incident.signatures import SNAP_TEXT
 from zktui.logs.history import LogHistoryReader
 from zktui.logs.sort_keys import stamp_sort_key
@@ -53,7 +56,7 @@ class LogScan:
         return [event for event in self.scanner.list_events() if not self._is_effect_of_sync(event)]
 
     def _is_effect_of_sync(self, event: IncidentEvent) -> bool:
-        if event.kind != "digest" or event.until - event.timestamp > SYNC_BURST_SECONDS:
+        if event.kind is not EventKind.DIGEST_MISMATCH or event.until - event.timestamp > SYNC_BURST_SECONDS:
             return False
         times = list(self._sync_times)
         started_at = self.pod.get_start_time(self._container)

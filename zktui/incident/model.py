@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import enum
 from pathlib import Path
 from typing import NamedTuple
 
@@ -9,28 +10,76 @@ from msgspec import Struct
 
 from zktui.core.interfaces import Clock, DynamicClient, LogSource, MemberClient
 from zktui.core.logs.log_buffer import LogLine
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.readers.load.client_pods import PodLocator
 
 MAX_EVIDENCE_LINES = 50
 """The number of log lines that are kept for one event. `IncidentEvent.count` has the total."""
-EXIT_KIND = "exited"
-REPEATED_KIND = "repeated"
-_PROBLEM_LABELS = {
-    "fsync": "slow disk",
-    "pause": "JVM pause",
-    "expired": "expired sessions",
-    "connections": "connection limit reached",
-    "oversized": "oversized requests",
-    "auth": "failed authentication",
-    "quota": "exceeded quota",
-    "digest": "digest mismatches",
-    "later-zxid": "clients with a later zxid",
-    "trunc": "transaction log truncated",
-    "memory": "out of memory",
-    "disk": "disk full",
-    "severe": "thread failure",
-    EXIT_KIND: "container exit",
-    "evict": "maintenance eviction",
+
+
+class EventKind(enum.StrEnum):
+    """zktui's own kinds of event. The values are in the JSON output."""
+
+    POD_CREATED = "reborn"
+    EXITED = "exited"
+    SERVER_STARTED = "started"
+
+    LEADS = "leads"
+    FOLLOWS = "follows"
+    STEPPED_DOWN = "stepped-down"
+    LEADER_LOST = "leader-lost"
+    PEER_UNREACHABLE = "unreachable"
+    SNAP_SYNC = "snap"
+    DIFF_SYNC = "diff"
+    TRUNC_SYNC = "trunc"
+
+    SLOW_FSYNC = "fsync"
+    JVM_PAUSE = "pause"
+    OUT_OF_MEMORY = "memory"
+    DISK_FULL = "disk"
+    THREAD_FAILED = "severe"
+    DIGEST_MISMATCH = "digest"
+
+    SESSIONS_EXPIRED = "expired"
+    CONNECTION_LIMIT = "connections"
+    OVERSIZED_REQUEST = "oversized"
+    FAILED_AUTHENTICATION = "auth"
+    QUOTA_EXCEEDED = "quota"
+    LATER_ZXID = "later-zxid"
+    REPEATED = "repeated"
+
+
+class EventSource(enum.StrEnum):
+    LOG = "log"
+    KUBERNETES = "event"
+    POD = "pod"
+    SERVER = "server"
+    MAINTENANCE = "maintenance"
+
+
+JOIN_KINDS = (EventKind.LEADS, EventKind.FOLLOWS)
+LEAVE_KINDS = (EventKind.LEADER_LOST, EventKind.STEPPED_DOWN)
+ROLE_KINDS = (*JOIN_KINDS, *LEAVE_KINDS)
+SYNC_KINDS = (EventKind.SNAP_SYNC, EventKind.DIFF_SYNC, EventKind.TRUNC_SYNC)
+STOP_KINDS = (EventKind.EXITED, "Killing", "Evicted", "Preempted", "TaintManagerEviction", JournalKind.EVICT)
+
+_PROBLEM_LABELS: dict[str, str] = {
+    EventKind.SLOW_FSYNC: "slow fsync",
+    EventKind.JVM_PAUSE: "JVM pause",
+    EventKind.SESSIONS_EXPIRED: "expired sessions",
+    EventKind.CONNECTION_LIMIT: "connection limit reached",
+    EventKind.OVERSIZED_REQUEST: "oversized requests",
+    EventKind.FAILED_AUTHENTICATION: "failed authentication",
+    EventKind.QUOTA_EXCEEDED: "exceeded quota",
+    EventKind.DIGEST_MISMATCH: "digest mismatches",
+    EventKind.LATER_ZXID: "clients with a later zxid",
+    EventKind.TRUNC_SYNC: "transaction log truncated",
+    EventKind.SNAP_SYNC: "unfinished sync",
+    EventKind.OUT_OF_MEMORY: "out of memory",
+    EventKind.DISK_FULL: "disk full",
+    EventKind.THREAD_FAILED: "thread failure",
+    EventKind.EXITED: "container exit",
+    JournalKind.EVICT: "maintenance eviction",
     "Killing": "container stop",
     "FailedScheduling": "scheduling failure",
     "Evicted": "kubelet eviction",
@@ -57,13 +106,35 @@ class LoggedClient(NamedTuple):
     """Its pod or node, such as `pod shop/cart-7`."""
 
 
+class RoleChange(Struct, frozen=True):
+    """A server's attempt to lead or to follow, or the end of one."""
+
+    timestamp: float
+    kind: EventKind
+    member: str
+    effective_at: float | None = None
+    """When a server that joins began to serve, or when a leader that steps down lost its last follower."""
+    has_failed: bool = False
+    """Whether the attempt is known to have ended before the server served."""
+    has_timed_out: bool = False
+    """Whether the server waited in vain for its leader or its followers before it left."""
+    leader: str | None = None
+    """The first label of the lost leader's host name, if the log has it."""
+
+
+class RunStep(NamedTuple):
+    run_label: str
+    """The run's id and its user, such as `20260921-140320-aaaa by ann`."""
+    entry: JournalEvent
+
+
 class IncidentEvent(Struct, frozen=True):
     timestamp: float
     """When the event started, in seconds since the epoch."""
     until: float
     """When the event was last reported."""
-    kind: str
-    """A one-word identifier that is stable across releases, such as leads, fsync or expired."""
+    kind: EventKind | JournalKind | str
+    """A string is the reason of a Kubernetes Event."""
     member: str
     """The pod name, or "" if the event concerns no single member."""
     text: str
@@ -74,14 +145,24 @@ class IncidentEvent(Struct, frozen=True):
     """How often the event was reported."""
     lines: tuple[LogLine, ...] = ()
     """The first log lines of the event, and the last one."""
-    source: str = "log"
-    """The source: log, event, pod, server or maintenance."""
+    source: EventSource = EventSource.LOG
     node: str = ""
-    """The node of a node's Event, or of a step of a maintenance."""
+    """The node of a node's Event or of a step of a maintenance, or the node to which a pod was assigned."""
     clients: tuple[LoggedClient, ...] = ()
     """The addresses that the text names."""
+    role_changes: tuple[RoleChange, ...] = ()
+    """One for each occurrence, if the event is a voter's change of role."""
+    step: RunStep | None = None
     is_planned: bool = False
     """Whether the event is a step of a maintenance, or an expected effect of one."""
+
+    @property
+    def is_problem(self) -> bool:
+        return self.severe and not self.is_planned
+
+    @property
+    def concerns_node(self) -> bool:
+        return self.source is EventSource.KUBERNETES and not self.member
 
 
 class IncidentSources(Struct, frozen=True, kw_only=True):

@@ -15,7 +15,12 @@ from zktui.core.logs.polls import is_poll
 from zktui.core.logs.quote_selection import make_quotable
 from zktui.core.zookeeper.log_quote import strip_packages
 from zktui.incident.client_addresses import find_address
-from zktui.incident.model import MAX_EVIDENCE_LINES, REPEATED_KIND, IncidentEvent, LoggedClient
+from zktui.incident.model import (
+    MAX_EVIDENCE_LINES,
+    EventKind,
+    IncidentEvent,
+    LoggedClient,
+)
 from zktui.incident.routine_messages import is_routine
 from zktui.util.text import parse_timestamp, summarize_names
 
@@ -87,7 +92,7 @@ class _Repetitions:
         return IncidentEvent(
             timestamp=_get_time(lines[0]),
             until=_get_time(lines[-1]),
-            kind=REPEATED_KIND,
+            kind=EventKind.REPEATED,
             member="" if origin else members[0],
             text=f'{self.first.level}{origin}: "{quote}"',
             severe=self.first.level is not LogLevel.WARN,

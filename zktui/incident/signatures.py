@@ -9,17 +9,18 @@ from collections.abc import Callable, Sequence
 from msgspec import Struct
 
 from zktui.core.zookeeper.types import Zxid
+from zktui.incident.model import EventKind
 from zktui.util.text import format_count, format_duration, join_names
 
 
 class LogSignature(Struct, frozen=True):
     """A kind of log line that indicates an incident event."""
 
-    kind: str
+    kind: EventKind
     substring: str
     """Text that every such line contains. This check alone rejects most lines."""
     describe: Callable[[Sequence[str]], str]
-    """Builds the event's text, from what `value_pattern` captured in each line."""
+    """Builds the event's text, from what `value_pattern` captured in each message. For a sync, this is its object."""
     value_pattern: re.Pattern[str] | None = None
     severe: bool | Callable[[Sequence[str]], bool] = False
     """Whether the event is severe, or a function that decides this from the captured values."""
@@ -52,9 +53,21 @@ def _with_distinct_values(template: str, limit: int = 4) -> Callable[[Sequence[s
     return describe
 
 
-def _describe_expired(values: Sequence[str]) -> str:
-    sessions = format_count(len(set(values)) or 1, "session")
-    return f"Expired {sessions}; ephemeral znodes deleted"
+def describe_expiries(count: int) -> str:
+    return f"Expired {format_count(count, 'session')}; ephemeral znodes deleted"
+
+
+def is_expiry_wave(count: int) -> bool:
+    """The session of any client that exits without closing it expires, so one says nothing about the servers."""
+    return count > 1
+
+
+def _count_sessions(values: Sequence[str]) -> int:
+    return len(set(values)) or 1
+
+
+def _lost_leader(substring: str) -> LogSignature:
+    return LogSignature(EventKind.LEADER_LOST, substring, _fixed_text("Lost connection to the leader"), severe=True)
 
 
 def _is_client_stuck(values: Sequence[str]) -> bool:
@@ -66,74 +79,89 @@ def _is_client_stuck(values: Sequence[str]) -> bool:
 
 
 def _failed_authentication(substring: str) -> LogSignature:
-    return LogSignature("auth", substring, _fixed_text("Authentication failed"), severe=True, names_clients=True)
+    return LogSignature(
+        EventKind.FAILED_AUTHENTICATION,
+        substring,
+        _fixed_text("Authentication failed"),
+        severe=True,
+        names_clients=True,
+    )
 
 
 def _digest_mismatch(substring: str) -> LogSignature:
     # The leader may be the member that is wrong, so the text blames none.
-    return LogSignature("digest", substring, _fixed_text("Its data digest differs from the leader's"), severe=True)
+    return LogSignature(
+        EventKind.DIGEST_MISMATCH, substring, _fixed_text("Its data digest differs from the leader's"), severe=True
+    )
 
 
 MIN_STUCK_REFUSALS = 3
+FOLLOWER_ERROR_TEXT = "Exception when following the leader"
+OBSERVER_ERROR_TEXT = "Exception when observing the leader"
+DISCONNECTED_TEXT = "Disconnected from leader (with"
+"""Followers and observers both log this, from ZooKeeper 3.6 on."""
+OBSERVING_TEXT = "Observing new leader"
 SNAP_TEXT = "Getting a snapshot from leader"
 _OUR_ZXID_TEXT = " our last zxid is 0x"
 _DURATION_PATTERN = re.compile(r"took (\d{1,12}) ?ms")
 SIGNATURES = (
-    LogSignature("leads", "LEADING - LEADER ELECTION TOOK", _fixed_text("Elected leader"), severe=True),
-    LogSignature("follows", "FOLLOWING - LEADER ELECTION TOOK", _fixed_text("Joined as a follower")),
+    LogSignature(EventKind.LEADS, "LEADING - LEADER ELECTION TOOK", _fixed_text("Elected leader"), severe=True),
+    LogSignature(EventKind.FOLLOWS, "FOLLOWING - LEADER ELECTION TOOK", _fixed_text("Joined as a follower")),
+    LogSignature(EventKind.FOLLOWS, OBSERVING_TEXT, _fixed_text("Joined as an observer")),
     LogSignature(
-        "stepped-down",
+        EventKind.STEPPED_DOWN,
         "Shutdown called. For the reason ",
         _with_distinct_values("Stepped down as leader: {}", limit=1),
         re.compile(r"For the reason (.{1,120})"),
         severe=True,
     ),
     LogSignature(
-        "stepped-down",
+        EventKind.STEPPED_DOWN,
         "shutdown Leader! reason: ",
         _with_distinct_values("Stepped down as leader: {}", limit=1),
         re.compile(r"reason: (.{1,120})"),
         severe=True,
     ),
+    _lost_leader(FOLLOWER_ERROR_TEXT),
+    _lost_leader(OBSERVER_ERROR_TEXT),
+    _lost_leader(DISCONNECTED_TEXT),
     LogSignature(
-        "leader-lost", "Exception when following the leader", _fixed_text("Lost connection to the leader"), severe=True
-    ),
-    LogSignature(
-        "leader-lost", "Disconnected from leader (with", _fixed_text("Lost connection to the leader"), severe=True
-    ),
-    LogSignature(
-        "fsync",
+        EventKind.SLOW_FSYNC,
         "fsync-ing the write ahead log in",
-        _with_max_duration("Slow disk: fsync took {}"),
+        _with_max_duration("An fsync took {} (the disk, or CPU starvation)"),
         _DURATION_PATTERN,
         severe=True,
     ),
     LogSignature(
-        "pause",
+        EventKind.JVM_PAUSE,
         "Detected pause in JVM or host machine",
         _with_max_duration("JVM paused for {} (garbage collection or CPU starvation)"),
         re.compile(r"approximately (\d{1,12}) ?ms"),
         severe=True,
     ),
     LogSignature(
-        "expired", "Expiring session 0x", _describe_expired, re.compile(r"session 0x([0-9a-f]{1,16})"), severe=True
+        EventKind.SESSIONS_EXPIRED,
+        "Expiring session 0x",
+        lambda values: describe_expiries(_count_sessions(values)),
+        re.compile(r"session 0x([0-9a-f]{1,16})"),
+        severe=lambda values: is_expiry_wave(_count_sessions(values)),
     ),
     LogSignature(
-        "connections",
+        EventKind.CONNECTION_LIMIT,
         "Too many connections from ",
         _fixed_text("Refused clients with too many connections"),
         severe=True,
         names_clients=True,
     ),
     LogSignature(
-        "oversized",
+        EventKind.OVERSIZED_REQUEST,
         "Len error",
         _fixed_text("Disconnected clients for requests larger than jute.maxbuffer"),
         severe=True,
         names_clients=True,
     ),
     LogSignature(
-        "later-zxid",
+        EventKind.LATER_ZXID,
         " as it has seen zxid 0x",
         _fixed_text("Refused clients that have seen a later zxid"),
         re.compile(rf"seen zxid 0x([0-9a-f]{{1,16}}{_OUR_ZXID_TEXT}[0-9a-f]{{1,16}})"),
@@ -145,7 +173,7 @@ SIGNATURES = (
     _failed_authentication("No authentication provider for scheme"),
     _failed_authentication("Client authentication scheme(s) "),
     LogSignature(
-        "quota",
+        EventKind.QUOTA_EXCEEDED,
         "Quota exceeded: ",
         _with_distinct_values("Quota exceeded on {}"),
         re.compile(r"Quota exceeded: (/.{0,120}?) (?:\[current|count=|bytes=)"),
@@ -153,26 +181,33 @@ SIGNATURES = (
     ),
     _digest_mismatch("Digests are not matching"),
     _digest_mismatch("First digest mismatch on txn"),
-    LogSignature("snap", SNAP_TEXT, _fixed_text("Synced a full snapshot from the leader (SNAP)")),
+    LogSignature(EventKind.SNAP_SYNC, SNAP_TEXT, _fixed_text("a full snapshot from the leader (SNAP)")),
     LogSignature(
-        "diff", "Getting a diff from the leader", _fixed_text("Synced missed transactions from the leader (DIFF)")
+        EventKind.DIFF_SYNC, "Getting a diff from the leader", _fixed_text("missed transactions from the leader (DIFF)")
     ),
     LogSignature(
-        "trunc",
+        EventKind.TRUNC_SYNC,
         "Truncating log to get in sync with the leader",
         _fixed_text("Truncated transactions that the leader does not have (TRUNC)"),
         severe=True,
     ),
-    LogSignature("memory", "java.lang.OutOfMemoryError", _fixed_text("Out of memory (OutOfMemoryError)"), severe=True),
-    LogSignature("disk", "No space left on device", _fixed_text("Disk full"), severe=True),
     LogSignature(
-        "unreachable",
+        EventKind.OUT_OF_MEMORY,
+        "java.lang.OutOfMemoryError",
+        _fixed_text("Out of memory (OutOfMemoryError)"),
+        severe=True,
+    ),
+    LogSignature(EventKind.DISK_FULL, "No space left on device", _fixed_text("Disk full"), severe=True),
+    LogSignature(
+        EventKind.PEER_UNREACHABLE,
         "Cannot open channel to ",
         _with_distinct_values("Cannot connect to server {}"),
         re.compile(r"channel to (\d{1,10})"),
     ),
-    LogSignature("severe", "Severe unrecoverable error", _fixed_text("A critical thread failed"), severe=True),
-    LogSignature("started", "Starting quorum peer", _fixed_text("Server started")),
+    LogSignature(
+        EventKind.THREAD_FAILED, "Severe unrecoverable error", _fixed_text("A critical thread failed"), severe=True
+    ),
+    LogSignature(EventKind.SERVER_STARTED, "Starting quorum peer", _fixed_text("Server started")),
 )
 SIGNATURE_SUBSTRINGS = tuple(signature.substring for signature in SIGNATURES)
 
@@ -186,7 +221,7 @@ def match_signature(text: str) -> LogSignature | None:
     for substring in SIGNATURE_SUBSTRINGS:  # a generator would take twice as long
         if substring in text:
             signature = SIGNATURES[SIGNATURE_SUBSTRINGS.index(substring)]
-            return None if signature.kind == "oversized" and _is_other_protocol(text) else signature
+            return None if signature.kind is EventKind.OVERSIZED_REQUEST and _is_other_protocol(text) else signature
     return None
 
 

@@ -9,11 +9,17 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.diagnosis.problem import Problem, Severity, drop_repetitions
 from zktui.core.zookeeper.log_quote import iter_quote_blocks
 from zktui.incident.collect import IncidentEvidence
-from zktui.incident.expected import count_voters
 from zktui.incident.findings import Elections, Findings, summarize_timeline
-from zktui.incident.headline import build_headline, describe_exit, qualify
-from zktui.incident.model import EXIT_KIND, IncidentEvent, get_problem_label
-from zktui.incident.quorum_loss import ROLE_KINDS, list_role_changes
+from zktui.incident.headline import build_headline, describe_exit, describe_length, qualify
+from zktui.incident.model import (
+    ROLE_KINDS,
+    EventKind,
+    EventSource,
+    IncidentEvent,
+    get_problem_label,
+)
+from zktui.incident.quorum_loss import QuorumLoss, StartBasis, list_role_changes
+from zktui.incident.voters import get_sync_timeout
 from zktui.util.document import Document, Fields, Paragraph, Styled, Text, TextStyle, build_section
 from zktui.util.text import format_count, format_duration, summarize_names
 
@@ -28,7 +34,7 @@ def build_summary_document(
     view: EnsembleView, evidence: IncidentEvidence, format_time: TimeFormatter, problems_now: Sequence[Problem] = ()
 ) -> Document:
     """Summarize what happened, to which members, when and for how long. Its length is bounded."""
-    findings = summarize_timeline(evidence.timeline, count_voters(view))
+    findings = summarize_timeline(evidence.timeline, view)
     current = [problem for problem in drop_repetitions(problems_now) if problem.severity is not Severity.INFO]
 
     # The present, the gaps and the quotes come first, because a small screen shows only a few rows.
@@ -39,9 +45,10 @@ def build_summary_document(
     rows += _iter_note_rows(evidence, findings.elections.total, format_time)
     rows += _iter_problem_rows(findings, format_time)
     rows += _iter_repeated_rows(findings.repeated)
-    if findings.severe or findings.evictions:
-        rows.append(("Elections", _describe_elections(evidence.timeline, findings.elections)))
+    if findings.severe or findings.evictions or evidence.epoch_rise:
+        rows.append(("Elections", _describe_elections(evidence, findings.elections)))
         rows.append(("Quorum", _describe_quorum(findings, evidence, format_time)))
+        rows += (("", text) for text in _iter_start_notes(findings.losses, view))
 
     headline = build_headline(view, evidence, findings, current)
     fields = Fields(tuple(rows)) if rows else None
@@ -57,7 +64,7 @@ def _iter_problem_rows(findings: Findings, format_time: TimeFormatter) -> Iterat
     if affected := sorted({event.member for event in severe} - {""}):
         yield "Members", summarize_names(affected, 4)
 
-    exits = [event for event in severe if event.kind == EXIT_KIND]
+    exits = [event for event in severe if event.kind is EventKind.EXITED]
     is_in_headline = len(exits) == 1 and episode is not None and episode.select(exits)
     if not is_in_headline:
         yield from (("Exit", Styled(describe_exit(event), TextStyle.WARNING)) for event in exits[-MAX_EXITS:])
@@ -111,7 +118,7 @@ def _group_problems(events: Sequence[IncidentEvent]) -> dict[str, list[str]]:
     """Return the affected members of each problem, in the order of the problems' first occurrence."""
     problems: dict[str, list[str]] = {}
     for event in events:
-        if event.kind not in (*ROLE_KINDS, EXIT_KIND):
+        if event.kind not in (*ROLE_KINDS, EventKind.EXITED):
             names = problems.setdefault(get_problem_label(event.kind), [])
             if event.member and event.member not in names:
                 names.append(event.member)
@@ -127,34 +134,36 @@ def _group_clients(events: Sequence[IncidentEvent]) -> dict[str, list[str]]:
     return {label: list(names) for label, names in clients.items()}
 
 
-def _describe_elections(events: Sequence[IncidentEvent], elections: Elections) -> str:
+def _describe_elections(evidence: IncidentEvidence, elections: Elections) -> str:
+    events = evidence.timeline
     if not elections.total:
         return "none found"
 
     text = f"{elections.total}{qualify(elections)}"
-    winners = [change.member for change in list_role_changes(events) if change.kind == "leads"]
+    winners = [change.member for change in list_role_changes(events) if change.kind is EventKind.LEADS]
     leaders = [name for name, _ in groupby(winners)]
     if len(leaders) > MAX_LEADERS:
         leaders = ["…", *leaders[-MAX_LEADERS:]]
     if leaders:
         text += f", won by {' → '.join(leaders)}"
-    is_lower_bound = any(event.source == "server" for event in events)
+    is_from_server = any(event.source is EventSource.SERVER for event in events)
+    is_lower_bound = is_from_server or evidence.epoch_rise > elections.total
     return f"at least {text}" if is_lower_bound else text
 
 
 def _describe_quorum(findings: Findings, evidence: IncidentEvidence, format_time: TimeFormatter) -> Text:
     loss = findings.worst_loss
     if loss is None and findings.planned_losses:
-        seconds = sum(planned.seconds for planned in findings.planned_losses)
-        return f"interrupted for about {format_duration(seconds)}, as planned, to elect a leader"
+        return f"interrupted for {describe_length(findings.planned_losses)}, as planned, to elect a leader"
     if loss is None:
-        return "unknown" if evidence.quiet_members else "no loss found in the logs"
+        are_elections_missing = evidence.epoch_rise > 0 and not findings.elections.at_start
+        return "unknown" if evidence.quiet_members or are_elections_missing else "no loss found in the logs"
 
     if loss.ended_at is None:
         period = f"{format_time(loss.started_at)}, no later election in the logs"
         qualifier = "last"
     else:
-        period = _format_period(loss.started_at, loss.ended_at, format_time)
+        period = _format_period(loss.started_at, loss.ended_at, format_time, describe_length([loss]))
         qualifier = "longest"
 
     if len(findings.losses) > 1:
@@ -162,11 +171,26 @@ def _describe_quorum(findings: Findings, evidence: IncidentEvidence, format_time
     return Styled(f"lost {period}", TextStyle.BAD)
 
 
-def _format_period(start: float, end: float, format_time: TimeFormatter) -> str:
+def _iter_start_notes(losses: Sequence[QuorumLoss], view: EnsembleView) -> Iterator[str]:
+    """Say why the start of a loss is only estimated, or was earlier than it seems."""
+    bases = {loss.basis for loss in losses}
+    if StartBasis.TIMEOUT in bases:
+        timeout = format_duration(get_sync_timeout(view) or 0.0)
+        yield f"The start is estimated: servers log a silent peer only after syncLimit × tickTime, here {timeout}."
+    if StartBasis.UNKNOWN_TIMEOUT in bases:
+        yield "It was longer: servers log a silent peer only after syncLimit × tickTime, which could not be read."
+    if StartBasis.BEFORE_LOGS in bases:
+        yield "It was longer: the logs of this period begin with a failed attempt to form a quorum."
+    if StartBasis.AFTER_TROUBLE in bases:
+        yield "It may have been longer: a member was failing before the servers logged the loss."
+
+
+def _format_period(start: float, end: float, format_time: TimeFormatter, length: str | None = None) -> str:
     """Format a period. `format_time` returns a date and a time, and the end omits the date if it is the same."""
     first = format_time(start)
     last = format_time(end)
+    length = length or format_duration(end - start)
     if first == last:
-        return first if end == start else f"{first} ({format_duration(end - start)})"
+        return first if end == start else f"{first} ({length})"
     date = f"{first.partition(' ')[0]} "
-    return f"{first} to {last.removeprefix(date)} ({format_duration(end - start)})"
+    return f"{first} to {last.removeprefix(date)} ({length})"

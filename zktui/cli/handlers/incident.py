@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import math
+import shutil
+import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Literal
@@ -20,12 +23,17 @@ from zktui.core.logs.parser import parse_log_line
 from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.incident.collect import IncidentEvidence, collect_evidence
-from zktui.incident.model import REPEATED_KIND, IncidentEvent
+from zktui.incident.entries.build import is_shortened, list_entries
+from zktui.incident.model import (
+    EventKind,
+    IncidentEvent,
+)
 from zktui.incident.summary import build_summary_document
 from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
 from zktui.monitoring.current_problems import measure_problems
 from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK, UsageError
+from zktui.util.terminal import display_width
 from zktui.util.text import format_count, sanitize
 
 if TYPE_CHECKING:
@@ -38,6 +46,8 @@ _DATE = slice(0, 10)
 _TIME = slice(11, 19)
 _TIME_WITH_MILLIS = slice(11, 23)
 _ZONE = slice(23, None)
+_ROWS_AFTER_SUMMARY = 3
+"""The rows that a warning and the shell's prompt may take."""
 
 
 class IncidentRequest(Struct, frozen=True):
@@ -45,8 +55,9 @@ class IncidentRequest(Struct, frozen=True):
 
     since: str = "1h"
     lines: int = 2
-    """The number of log lines shown for each entry."""
+    """The number of log lines shown for each problem, or with `verbose` for each event."""
     utc: bool = False
+    verbose: bool = False
     output: OutputFormat = "text"
 
 
@@ -62,9 +73,11 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
         raise UsageError(f"--since: {error}.") from None
 
     view = await select_ensemble(session)
-    evidence, _ = await asyncio.gather(
-        collect_evidence(session.incident_sources, view, since, until), _wait_for_polls(session, view.key)
-    )
+    polled_view = asyncio.create_task(_wait_for_polled_view(session, view))
+    try:
+        evidence = await collect_evidence(session.incident_sources, view, since, until, polled_view)
+    finally:
+        polled_view.cancel()
     # This comes last, because reading long logs delays the polls.
     problems = await measure_problems(session, view.key)
     view = session.store.get_view().get_ensemble(view.key) or view
@@ -79,6 +92,11 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
     if evidence.denied:
         return EXIT_FORBIDDEN
     return EXIT_FAILED if evidence.missing else EXIT_OK
+
+
+async def _wait_for_polled_view(session: Session, view: EnsembleView) -> EnsembleView:
+    await _wait_for_polls(session, view.key)
+    return session.store.get_view().get_ensemble(view.key) or view
 
 
 async def _wait_for_polls(session: Session, key: EnsembleKey) -> None:
@@ -105,23 +123,38 @@ def _format_incident(
         text = stamp_formatter.format(format_log_stamp(timestamp))
         return f"{text[_DATE]} {text[_TIME]}{text[_ZONE]}"
 
-    events = evidence.timeline
+    entries = list_entries(evidence.timeline, view, verbose=request.verbose)
     name = sanitize(f"{view.ensemble.namespace}/{view.ensemble.name}")
-    rows = [
-        format_document(build_summary_document(view, evidence, format_time, problems)),
-        "",
-        f"Timeline of {name} from {format_time(since)} to {format_time(until)}: {format_count(len(events), 'event')}",
-    ]
+    count = format_count(len(evidence.timeline), "event")
+    hint = " (--verbose lists each)" if is_shortened(entries, evidence.timeline) else ""
+    rows = [f"Timeline of {name} from {format_time(since)} to {format_time(until)}: {count}{hint}"]
 
-    member_width = max((len(sanitize(event.member)) for event in events), default=0)
-    for event in events:
-        repeats = f" ({event.count} times, last at {format_time(event.until)[_TIME]})" if event.count > 1 else ""
-        mark = "!" if event.severe else " "
-        member = sanitize(event.member).ljust(member_width)
-        rows.append(f"{format_time(event.timestamp)} {mark} {member}  {sanitize(event.text)}{repeats}")
-        if event.kind != REPEATED_KIND:  # Its text is the log line.
+    member_width = max((len(sanitize(entry.member)) for entry in entries), default=0)
+    for entry in entries:
+        mark = "!" if entry.is_problem else " "
+        member = sanitize(entry.member).ljust(member_width)
+        row = f"{format_time(entry.timestamp)} {mark} {member}  {sanitize(entry.text)}"
+        event = entry.event
+        if event is not None and event.count > 1:
+            row += f" ({event.count} times, last at {format_time(event.until)[_TIME]})"
+        rows.append(row)
+        # The text of a repeated message is its log line.
+        if event is not None and event.kind is not EventKind.REPEATED and (entry.is_problem or request.verbose):
             rows += _format_log_lines(event, request.lines, stamp_formatter)
-    return "\n".join(rows)
+
+    summary = format_document(build_summary_document(view, evidence, format_time, problems))
+    timeline = "\n".join(rows)
+    if sys.stdout.isatty():
+        return f"{timeline}\n\n{_keep_headline_on_screen(summary)}"
+    return f"{summary}\n\n{timeline}"
+
+
+def _keep_headline_on_screen(summary: str) -> str:
+    """Move the first line to the end if the rest of the summary would scroll it away."""
+    columns, height = shutil.get_terminal_size()
+    headline, *details = summary.split("\n")
+    row_count = sum(math.ceil(display_width(line) / max(1, columns)) for line in (headline, *details))
+    return summary if row_count + _ROWS_AFTER_SUMMARY <= height else "\n".join([*details, headline])
 
 
 def _format_log_lines(event: IncidentEvent, limit: int, stamp_formatter: StampFormatter) -> list[str]:
@@ -133,8 +166,9 @@ def _format_log_lines(event: IncidentEvent, limit: int, stamp_formatter: StampFo
         line_time = stamp_formatter.format(line.stamp)[_TIME_WITH_MILLIS]
         message = sanitize(parse_log_line(line.text).message, 8)
         rows.append(f"{indent}{line_time}  {message}")
-    if shown and event.count > limit:
-        omitted = format_count(event.count - len(shown), "more line")
+    total = max(event.count, len(event.lines))
+    if shown and total > limit:
+        omitted = format_count(total - len(shown), "more line")
         rows.append(f"{indent}… and {omitted}")
     return rows
 

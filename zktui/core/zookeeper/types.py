@@ -16,7 +16,14 @@ from zktui.core.kube.objects import OwnerReference, Pod, PodKey, StatefulSet
 from zktui.core.kube.owners import owns_pod
 from zktui.core.zookeeper.metrics import PollTime, RequestCount, ServerMetrics
 from zktui.core.zookeeper.server_address import host_matches_pod
-from zktui.core.zookeeper.timing import DEFAULT_INIT_LIMIT, DEFAULT_SYNC_LIMIT, DEFAULT_TICK_TIME, ServerTiming
+from zktui.core.zookeeper.timing import (
+    DEFAULT_INIT_LIMIT,
+    DEFAULT_SYNC_LIMIT,
+    DEFAULT_TICK_TIME,
+    UNKNOWN_TIMING,
+    ServerTiming,
+    infer_timing,
+)
 from zktui.util.structs import replace
 from zktui.util.text import join_names
 
@@ -493,6 +500,14 @@ class Ensemble(Struct, frozen=True):
         shortest = self.min_session_timeout or 2 * self.tick_time
         longest = self.max_session_timeout or 20 * self.tick_time
         return shortest / 1000, longest / 1000
+
+    @property
+    def declared_timing(self) -> ServerTiming:
+        """The timing that the manifest states, without defaults."""
+        for container in self.statefulset.template.containers:
+            if container.name == self.container:
+                return infer_timing(container.command, container.env)
+        return UNKNOWN_TIMING
 
     def with_timing(self, config: EnsembleConfig | None) -> Ensemble:
         """Return a copy with the timing settings that the servers reported."""

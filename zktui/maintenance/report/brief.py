@@ -9,6 +9,7 @@ from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.node_work import describe_versions
 from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.report.cells import EMPTY_CELL, describe_events
+from zktui.maintenance.report.log_markers import ORDINARY_NOTE_CODES
 from zktui.maintenance.report.model import EvictionRecord, NodeTimeline, RunReport
 from zktui.maintenance.report.node_work import describe_evidence
 from zktui.util.document import (
@@ -27,8 +28,6 @@ from zktui.util.text import format_duration
 
 MAX_UNUSUAL = 8
 _MAX_REPEATS = 2
-_ORDINARY_CODES = ("other-pods", "leader-changed", "protection", "awaiting-node")
-"""The notes of a healthy run. Journals up to 0.3.0 mark no event as routine."""
 _COLUMNS = (
     *map(TableColumn, ("Node", "Result", "Members")),
     TableColumn("Other pods", align_right=True, drop_priority=3),
@@ -155,4 +154,4 @@ def _is_unusual(report: RunReport, event: JournalEvent) -> bool:
     """Return whether a healthy run lacks this event, and no other part of the short report has it."""
     if event.is_outcome:  # Only that of an earlier part adds to the verdict: it says why the run had to be resumed.
         return any("resumes" in later.data and later.timestamp >= event.timestamp for later in report.messages)
-    return not event.is_routine and event.code not in _ORDINARY_CODES and "note" not in event.data
+    return not event.is_routine and event.code not in ORDINARY_NOTE_CODES and "note" not in event.data

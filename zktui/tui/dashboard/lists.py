@@ -21,7 +21,6 @@ PATH_COLUMNS = (
     TableColumn("writes/s", align_right=True),
     TableColumn("path"),
 )
-INCIDENT_KINDS = ("leads", "leader-lost", "stepped-down", "started", "reborn", "memory")
 """The kinds of `zktui incident` events that are listed."""
 
 
@@ -101,14 +100,16 @@ class EventsPane(ListPane):
 
     async def _load(self) -> None:
         from zktui.incident.collect import collect_evidence  # noqa: PLC0415  # slow to import
+        from zktui.incident.model import LEAVE_KINDS, EventKind  # noqa: PLC0415  # likewise
 
         now = self._session.clock.timestamp()
         ensemble = self._load_history.ensemble
         incident = await collect_evidence(self._session.incident_sources, ensemble, now - HISTORY_SECONDS, now)
 
+        restart_kinds = (EventKind.SERVER_STARTED, EventKind.POD_CREATED, EventKind.OUT_OF_MEMORY)
         rows: list[PageRow] = []
         for event in reversed(incident.timeline):
-            if event.kind in INCIDENT_KINDS:
+            if event.kind in (EventKind.LEADS, *LEAVE_KINDS, *restart_kinds):
                 time = Span(f" {format_time(event.timestamp)}  ", Tone.DIM)
                 rows.append(build_row(time, f"{event.member}: {event.text}", shorten=True))
         gaps = [build_note(f"⚠ Cannot read {error}", Tone.BLOCKED) for error in incident.missing]

@@ -14,12 +14,15 @@ from zktui.core.diagnosis.problem import Problem
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import parse_log_line
 from zktui.incident.collect import collect_evidence
-from zktui.incident.model import IncidentEvent
+from zktui.incident.entries.build import find_incident, is_shortened, list_entries
+from zktui.incident.entries.entry import Entry
+from zktui.incident.model import EventSource, IncidentEvent
 from zktui.incident.summary import build_summary_document
 from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.tui.logs.line_renderer import TimestampFormat
 from zktui.tui.support import timezone
+from zktui.tui.support.app_access import compose_top_line
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
@@ -35,10 +38,10 @@ from zktui.util.text import format_count, format_datetime
 
 DEFAULT_SINCE = "1h"
 SOURCE_LABELS = {
-    "event": "Kubernetes Event",
-    "pod": "pod status",
-    "server": "server metric",
-    "maintenance": "maintenance journal",
+    EventSource.KUBERNETES: "Kubernetes Event",
+    EventSource.POD: "pod status",
+    EventSource.SERVER: "server metric",
+    EventSource.MAINTENANCE: "maintenance journal",
 }
 
 
@@ -49,6 +52,7 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
     ERROR_HINT = "Press r to reload."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "logs", "Show logs"),
+        Binding("v", "toggle_verbose", "Verbose"),
         Binding("g", "set_since", "Since"),
         Binding("r", "reload", "Reload"),
         Binding("escape", "back", "Back"),
@@ -68,7 +72,10 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         self._session = session
         self._ensemble = ensemble
         self._since = DEFAULT_SINCE
-        self._events: dict[str, IncidentEvent] = {}
+        self._timeline: Sequence[IncidentEvent] = ()
+        self._entries: list[Entry] = []
+        self._is_verbose = False
+        self._common_date = ""
         self._grid = Grid(TIMELINE_TABLE.columns, empty_message="Loading…")
         self._page = Page()
         self._summary = Page()
@@ -78,6 +85,7 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         self._prompt = Prompt()
 
     def compose(self) -> ComposeResult:
+        yield from compose_top_line(self)
         yield self._summary_pane
         yield self._timeline_pane
         yield self._evidence_pane
@@ -92,7 +100,7 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         self.action_reload()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
-        return not (self._prompt.is_open and action in ("logs", "set_since", "reload", "back"))
+        return not (self._prompt.is_open and action in ("logs", "toggle_verbose", "set_since", "reload", "back"))
 
     def action_reload(self) -> None:
         self.run_worker(self._load, name="incident", exclusive=True)
@@ -109,35 +117,67 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         summary = build_summary_document(self._ensemble, evidence, format_datetime, self._get_problems())
         self._summary.show(build_document_rows(summary))
 
-        self._events = {str(index): event for index, event in enumerate(evidence.timeline)}
-        self._grid.set_empty_message("No events in this period. Press g to choose an earlier start.")
+        self._timeline = evidence.timeline
         today = format_datetime(now)[: len("YYYY-MM-DD ")]
-        common_date = today if format_datetime(since).startswith(today) else ""
-        self._grid.set_rows([TIMELINE_TABLE.build_row(uid, event, common_date) for uid, event in self._events.items()])
-        self._timeline_pane.set_title_spans("Timeline ", Span(format_count(len(self._events), "event"), Tone.DIM))
+        self._common_date = today if format_datetime(since).startswith(today) else ""
+        self._show_timeline()
+        self._select(find_incident(self._entries, self._timeline, self._ensemble))
+
+    def _show_timeline(self) -> None:
+        self._entries = list_entries(self._timeline, self._ensemble, verbose=self._is_verbose)
+        if self._timeline:
+            self._grid.set_empty_message("No notable events in this period. Press v to list the others.")
+        else:
+            self._grid.set_empty_message("No events in this period. Press g to choose an earlier start.")
+        entries = enumerate(self._entries)
+        self._grid.set_rows(
+            [TIMELINE_TABLE.build_row(str(index), entry, self._common_date) for index, entry in entries]
+        )
+
+        hint = " (v lists each)" if is_shortened(self._entries, self._timeline) else ""
+        count = format_count(len(self._timeline), "event")
+        self._timeline_pane.set_title_spans("Timeline ", Span(f"{count}{hint}", Tone.DIM))
+
+    def _select(self, index: int) -> None:
+        """Move the cursor to a line from below, so that the lines after it are in view."""
+        self._grid.move_to(str(len(self._entries) - 1))
+        self._grid.move_to(str(index))
         self._show_evidence()
+
+    def action_toggle_verbose(self) -> None:
+        selected = self._get_selected()
+        self._is_verbose = not self._is_verbose
+        self._show_timeline()
+        if selected is None:
+            self._select(len(self._entries) - 1)
+        else:
+            distances = [abs(entry.timestamp - selected.timestamp) for entry in self._entries]
+            self._select(min(range(len(distances)), key=distances.__getitem__, default=0))
+
+    def _get_selected(self) -> Entry | None:
+        uid = self._grid.cursor_uid
+        return self._entries[int(uid)] if uid else None
 
     def on_grid_cursor_moved(self) -> None:
         self._show_evidence()
 
     def _show_evidence(self) -> None:
-        event = self._events.get(self._grid.cursor_uid)
-        if event is None:
+        entry = self._get_selected()
+        if entry is None:
             self._page.show([])
             self._evidence_pane.set_title_spans("Details")
             return
 
-        heading = build_row(" ", Span(f"{event.member}: {event.text}" if event.member else event.text, Tone.STRONG))
-        self._page.show([heading, *map(_build_log_row, event.lines)])
+        heading = build_row(" ", Span(f"{entry.member}: {entry.text}" if entry.member else entry.text, Tone.STRONG))
+        lines = entry.event.lines if entry.event is not None else ()
+        self._page.show([heading, *map(_build_log_row, lines), *map(_build_event_row, entry.folded)])
         self._page.scroll_home(animate=False)
-        source = format_count(event.count, "log line") if event.lines else SOURCE_LABELS.get(event.source, "")
-        self._evidence_pane.set_title_spans("Details ", Span(source, Tone.DIM))
+        self._evidence_pane.set_title_spans("Details ", Span(_describe_source(entry), Tone.DIM))
 
     def action_logs(self) -> None:
         """Close the screen and show the members' logs from the selected event on."""
-        event = self._events.get(self._grid.cursor_uid)
-        if event is not None:
-            self.dismiss(format_log_stamp(event.timestamp))
+        if (entry := self._get_selected()) is not None:
+            self.dismiss(format_log_stamp(entry.timestamp))
 
     def action_set_since(self) -> None:
         zone = timezone.get_zone_abbreviation(self._session.clock.timestamp())
@@ -169,22 +209,37 @@ def _build_log_row(line: LogLine) -> PageRow:
     return build_row([time], parse_log_line(line.text).message)
 
 
-def _build_time_cell(event: IncidentEvent, common_date: str) -> TableCell:
+def _build_event_row(event: IncidentEvent) -> PageRow:
+    time = Span(f" {TimestampFormat.TIME.format(format_log_stamp(event.timestamp))} ", Tone.DIM)
+    return build_row([time], event.text)
+
+
+def _describe_source(entry: Entry) -> str:
+    event = entry.event
+    if event is None:
+        return format_count(len(entry.folded), "event") if entry.folded else ""
+    if event.lines:
+        return format_count(max(event.count, len(event.lines)), "log line")
+    return SOURCE_LABELS.get(event.source, "")
+
+
+def _build_time_cell(entry: Entry, common_date: str) -> TableCell:
     """Build the time, without the date if the whole timeline has the same."""
-    return build_cell(format_datetime(event.timestamp).removeprefix(common_date), Tone.DIM, sort_value=event.timestamp)
+    return build_cell(format_datetime(entry.timestamp).removeprefix(common_date), Tone.DIM, sort_value=entry.timestamp)
 
 
-def _build_text_cell(event: IncidentEvent, _common_date: str) -> TableCell:
-    return build_cell(f"! {event.text}", Tone.WAITING) if event.severe else build_cell(f"  {event.text}")
+def _build_text_cell(entry: Entry, _common_date: str) -> TableCell:
+    return build_cell(f"! {entry.text}", Tone.WAITING) if entry.is_problem else build_cell(f"  {entry.text}")
 
 
-def _build_count_cell(event: IncidentEvent, _common_date: str) -> TableCell:
-    return build_cell(str(event.count) if event.count > 1 else "", Tone.DIM, sort_value=event.count)
+def _build_count_cell(entry: Entry, _common_date: str) -> TableCell:
+    count = entry.event.count if entry.event is not None else 1
+    return build_cell(str(count) if count > 1 else "", Tone.DIM, sort_value=count)
 
 
-TIMELINE_TABLE = TableLayout[IncidentEvent, str](
+TIMELINE_TABLE = TableLayout[Entry, str](
     (Column("TIME", min_width=8, max_width=19), _build_time_cell),
-    (Column("MEMBER", min_width=6, max_width=COMPACT_WIDTH), lambda event, _: build_cell(event.member or "–")),
+    (Column("MEMBER", min_width=6, max_width=COMPACT_WIDTH), lambda entry, _: build_cell(entry.member or "–")),
     (Column("  EVENT", min_width=20, max_width=30), _build_text_cell),
     (Column("COUNT", min_width=5, align="right", drop_priority=1), _build_count_cell),
 )

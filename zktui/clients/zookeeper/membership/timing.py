@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from zktui.clients.zookeeper.connection.endpoints import ServerStart, get_server_start
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.timing import UNKNOWN_TIMING, ServerTiming, find_slowest_timing, infer_timing
+from zktui.core.zookeeper.timing import UNKNOWN_TIMING, ServerTiming, find_slowest_timing
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.util.concurrency import spawn_task
 
@@ -52,7 +52,7 @@ class TimingReader:
 
         If the membership's source or the manifest already has the settings, return `config.timing` without a read.
         """
-        if config.source in FULL_CONFIG_SOURCES or _has_timing_in_manifest(ensemble):
+        if config.source in FULL_CONFIG_SOURCES or ensemble.declared_timing.has_stabilization_period:
             return config.timing
 
         tasks: list[asyncio.Task[None]] = []
@@ -82,10 +82,3 @@ class TimingReader:
         timing = config.timing if isinstance(config, EnsembleConfig) else None
         expires_at = float("inf") if timing else time.monotonic() + RETRY_INTERVAL
         self._cache[pod.uid] = _CachedTiming(start, timing or UNKNOWN_TIMING, expires_at)
-
-
-def _has_timing_in_manifest(ensemble: Ensemble) -> bool:
-    for container in ensemble.statefulset.template.containers:
-        if container.name == ensemble.container:
-            return infer_timing(container.command, container.env).has_stabilization_period
-    return False
