@@ -19,7 +19,7 @@ from zktui.core.logs.events import (
     starts_trace,
 )
 from zktui.core.logs.log_buffer import LogLine
-from zktui.core.logs.parser import LEVEL_RANKS, LogLevel, parse_log_line, strip_colors
+from zktui.core.logs.parser import LEVEL_RANKS, LogLevel, parse_log_line, strip_colors, strip_trailing_source
 from zktui.core.logs.polls import drop_polls
 from zktui.util.text import parse_timestamp
 
@@ -159,7 +159,10 @@ def _build_excerpt(event: Sequence[LogLine]) -> Excerpt:
     head = event[0]
     parsed = parse_log_line(head.text)
     is_logged = bool(parsed.level) and starts_event(head.text)
-    rest = [*parsed.trace.splitlines()[1:], *(strip_colors(line.text) for line in event[1:])]
+    later_lines = [strip_colors(line.text) for line in event[1:]]
+    if is_logged and not parsed.source:
+        later_lines = [strip_trailing_source(text) for text in later_lines]
+    rest = [*parsed.trace.splitlines()[1:], *later_lines]
     texts = [text[:MAX_TEXT_CHARS] for text in (parsed.message, *rest) if not is_frame(text)]
 
     if is_logged:

@@ -77,7 +77,10 @@ _LOGGER_PATTERN = re.compile(
     r"(?:\[(?P<thread>[^\]]{1,200})\] +)?(?P<logger>[\w$]+(?:\.[\w$]+)+(?: \([^ )]*\))?)(?: --?|:) "
 )
 """Matches `%c - %m` and `[%t] %c: %m`."""
-_CLASS_PATTERN = re.compile(r"[\w$]+(?:\.[\w$]+)+(?::\d+)?")
+_TRAILING_LOGGER_PATTERN = re.compile(r"\((?<![^ ]\()(?P<logger>[\w$]++(?:\.[\w$]++)++(?::\d++)?)\)(?= \[|\Z)")
+"""Matches the logger of `%m (%c)` and `%m (%c) [%t]`, as Confluent and Strimzi write it."""
+_LOGGER_CLASS_PATTERN = re.compile(r"\.[A-Z][\w$]*+(?<!Exception)(?<!Error)(?::\d+)?\Z")
+"""Tells a logger from the host name or the exception with which a message may end."""
 _BITNAMI_PATTERN = re.compile(
     rf"(?P<name>[\w-]{{0,40}}) +\d\d:\d\d:\d\d[.,]\d+ +(?P<level>{LEVEL_REGEX}) +==> ?(?P<rest>.*)", re.DOTALL
 )
@@ -138,27 +141,57 @@ def is_server_info(text: str) -> bool:
     return "INFO" in text and _SERVER_LINE_PATTERN.search(text) is not None
 
 
+def strip_trailing_source(text: str) -> str:
+    """Remove the logger and thread from the last line of a message that spans lines, if the layout puts them there."""
+    trailing = _find_trailing_source(text)
+    return trailing.message if trailing is not None and trailing.names_class else text
+
+
+class _TrailingSource(Struct, frozen=True, gc=False):
+    message: str
+    logger: str
+    thread: str
+
+    @property
+    def names_class(self) -> bool:
+        return _LOGGER_CLASS_PATTERN.search(self.logger) is not None
+
+
+def _find_trailing_source(text: str) -> _TrailingSource | None:
+    """Split at the last logger, because both the message and the thread may contain brackets and parentheses."""
+    text = text.rstrip()
+    if not text.endswith((")", "]")):
+        return None
+    matches = list(_TRAILING_LOGGER_PATTERN.finditer(text))
+    if not matches:
+        return None
+
+    last = matches[-1]
+    thread = text[last.end() :]
+    if thread and not thread.endswith("]"):
+        return None
+    return _TrailingSource(text[: last.start()].removesuffix(" "), last["logger"], thread[2:-1])
+
+
 def _parse_generic(match: re.Match[str]) -> ParsedLine:
     level = _LEVELS_BY_NAME[match["level"]]
     thread = match["thread"] or ""
     rest = match["rest"]
-    logger = _LOGGER_PATTERN.match(rest)
-    if logger is None and match.re is _LEVEL_FIRST_PATTERN:
-        logger = _METHOD_PATTERN.match(rest)
-    if logger is not None:
-        source = ":".join(filter(None, (thread or logger["thread"], logger["logger"])))
-        return ParsedLine(level, rest[logger.end() :], source)
+    leading = _LOGGER_PATTERN.match(rest)
+    if leading is None and match.re is _LEVEL_FIRST_PATTERN:
+        leading = _METHOD_PATTERN.match(rest)
 
-    # `%m (%c)` and `%m (%c) [%t]` are parsed from the end, because a message may contain brackets too.
-    body = rest
-    if rest.endswith("]") and (index := rest.rfind(") [")) >= 0:
-        body = rest[: index + 1]
-        thread = rest[index + 3 : -1]
-    index = body.rfind(" (")
-    if index < 0 or not body.endswith(")") or _CLASS_PATTERN.fullmatch(body, index + 2, len(body) - 1) is None:
-        return ParsedLine(level, rest, thread)
-    class_name = body[index + 2 : -1]
-    return ParsedLine(level, body[:index], f"{thread}:{class_name}" if thread else class_name)
+    # A message may itself begin like a logger, as `java.io.IOException: ` does.
+    trailing = _find_trailing_source(rest)
+    if trailing is not None and (leading is None or trailing.names_class):
+        return ParsedLine(level, trailing.message, _join_source(trailing.thread or thread, trailing.logger))
+    if leading is not None:
+        return ParsedLine(level, rest[leading.end() :], _join_source(thread or leading["thread"], leading["logger"]))
+    return ParsedLine(level, rest, thread)
+
+
+def _join_source(thread: str | None, logger: str) -> str:
+    return f"{thread}:{logger}" if thread else logger
 
 
 # -- JSON lines: Logstash's encoder, log4j 2's layouts, logback's, ECS, and any other format with a level

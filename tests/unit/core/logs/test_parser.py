@@ -184,3 +184,39 @@ def test_parsing_takes_linear_time(seed: int) -> None:
         started = time.thread_time()
         parse_log_line(text), starts_event(text), infer_level(text), is_poll(text)
         assert time.thread_time() - started < 2, (prefix, unit)
+
+
+LOGGER = "org.apache.zookeeper.server.quorum.Leader$LearnerCnxAcceptor"
+
+
+@pytest.mark.parametrize(
+    "layout",
+    [
+        "[2026-09-21 14:13:20,123] WARN {message} ({logger})",
+        "[2026-09-21 14:13:20,123] WARN {message} ({logger})\r",
+        "2026-09-21 14:13:20,123 WARN {message} ({logger}) [main]",
+        "2026-09-21T14:13:20,123 WARN {message} ({logger}) [QuorumPeer[myid=1](plain=[::]:2181)(secure=disabled)]",
+        "2026-09-21 14:13:20,123 WARN {message} ({logger}) [ProcessThread(sid:1 cport:-1) [x]:]",
+    ],
+)
+@pytest.mark.parametrize(
+    "message",
+    [
+        "Not sufficient followers synced, only synced with sids: [ [1] ]",
+        "java.io.IOException: Leader is gone",
+        "zookeeper.snapCount - not set",
+        "Cannot resolve a peer (zk-1.example.com) [retrying]",
+        "Failed (java.io.EOFException)",
+        "",
+    ],
+)
+def test_trailing_logger_and_thread_are_no_part_of_the_message(layout: str, message: str) -> None:
+    parsed = parse_log_line(layout.format(message=message, logger=LOGGER))
+    assert parsed.message == message
+    assert parsed.source.endswith(LOGGER)
+
+
+@pytest.mark.parametrize("ending", ["(java.io.EOFException)", "(zk-1.example.com)", "(took 3 ms) [again]"])
+def test_message_after_a_leading_logger_keeps_its_ending(ending: str) -> None:
+    parsed = parse_log_line(f"2026-09-21 14:13:20,123 WARN [main] quorum.QuorumPeer: Failed {ending}")
+    assert parsed == ParsedLine(LogLevel.WARN, f"Failed {ending}", "main:quorum.QuorumPeer")

@@ -29,6 +29,10 @@ CASES = {
         [ERROR + "No login", "java.io.IOException: Syntax:", "\tLine 4: expected [;]", FRAME],
         ["No login", "java.io.IOException: Syntax: Line 4: expected [;]"],
     ),
+    "logger after a message of two lines": (
+        ["2026-03-02 08:15:00,250 ERROR Bad servers:", "server.1=a (org.sample.Config) [Peer[myid=1](plain=x)]"],
+        ["Bad servers:", "server.1=a"],
+    ),
     "warning behind clients and polls": (
         [
             *(WARN + "No peer", *TRACE),
