@@ -6,6 +6,7 @@ WHOLE_MODULE = ""
 
 GROUPS: dict[str, dict[str, str]] = {
     "quorum": {
+        "core/diagnosis/budget_limit.py": r"propose_limit$|_count_members$",
         "core/kube/availability.py": WHOLE_MODULE,
         "core/kube/pdb.py": WHOLE_MODULE,
         "core/zookeeper/data_watermark.py": WHOLE_MODULE,

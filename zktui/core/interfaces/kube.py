@@ -136,7 +136,7 @@ class KubeClient(Protocol):
         ...
 
     async def create_budget(self, budget: DisruptionBudget) -> Reply[DisruptionBudget]:
-        """Create a PodDisruptionBudget with the name, selector and maxUnavailable of `budget`."""
+        """Create a PodDisruptionBudget with the name, selector and limit of `budget`."""
         ...
 
     async def delete_claim(self, claim: VolumeClaim) -> Reply[bool]:

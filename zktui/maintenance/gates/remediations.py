@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from zktui.core.diagnosis.budget_limit import LimitField, propose_limit
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod, VolumeClaim
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.quorum import find_voters_without_pod
-from zktui.core.zookeeper.types import Ensemble
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.maintenance.gates.member_health import describe_difference, find_difference
 from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION, Action, ActionKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -27,9 +28,6 @@ from zktui.maintenance.state.out_of_service import (
     is_out_of_service,
 )
 from zktui.util.text import summarize_names
-
-SCALABLE_KINDS = ("Deployment", "ReplicaSet")
-"""The controller kinds from which a PDB can get the expected pod count. For other kinds, only their operator has it."""
 
 
 class RemediationRejectedError(Exception):
@@ -209,15 +207,14 @@ def _plan_budget(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ens
     _require_no_budget(target, snapshot, ensemble)
     selector = _require_member_selector(target, snapshot, ensemble)
 
-    min_available = _compute_min_available(ensemble)
-    max_unavailable = "" if min_available else "1"
+    limit = propose_limit(ensemble, snapshot.get_config(ensemble))
     budget = DisruptionBudget(
         namespace=ensemble.namespace,
         name=f"{ensemble.name}-pdb",
         uid="",
         selector=selector,
-        min_available=min_available,
-        max_unavailable=max_unavailable,
+        min_available=str(limit.pods) if limit.field is LimitField.MIN_AVAILABLE else "",
+        max_unavailable=str(limit.pods) if limit.field is LimitField.MAX_UNAVAILABLE else "",
     )
     return (CreateBudget(budget),)
 
@@ -253,16 +250,11 @@ def _require_member_selector(target: str, snapshot: ClusterSnapshot, ensemble: E
     return selector
 
 
-def _compute_min_available(ensemble: Ensemble) -> str:
-    """Return minAvailable as a pod count, or "" if all owners have a scale, which maxUnavailable requires."""
-    scalable = all(group.controller is None or group.controller.kind in SCALABLE_KINDS for group in ensemble.parts)
-    return "" if scalable else str(max(1, ensemble.statefulset.replicas - 1))
-
-
-def describe_proposed_limit(ensemble: Ensemble) -> str:
+def describe_proposed_limit(
+    ensemble: Ensemble, config: EnsembleConfig | None = None, namespace: str | None = None
+) -> str:
     """Describe the limit of the PDB that zktui would create for this ensemble."""
-    min_available = _compute_min_available(ensemble)
-    return f"minAvailable: {min_available}" if min_available else "maxUnavailable: 1"
+    return propose_limit(ensemble, config, namespace).describe()
 
 
 def describe_remediation(change: Remediation) -> str:

@@ -231,9 +231,10 @@ def _check_budgets(
 
     pods = [pod for pod in snapshot.get_member_pods(ensemble) if pod.namespace == namespace]
     covering = {budget.name: budget for pod in pods for budget in find_pod_budgets(pod, budgets.value)}
+    limit = describe_proposed_limit(ensemble, snapshot.get_config(ensemble), namespace)
     if pods and not covering:
         text = f"{name} has no PDB. Other tools can evict several members at once"
-        description = f"create a PodDisruptionBudget with {describe_proposed_limit(ensemble)} for {name}"
+        description = f"create a PodDisruptionBudget with {limit} for {name}"
         action = Action(ActionKind.CREATE_BUDGET, name, description)
         remedy = f"{description}; or --acknowledge no-budget"
         yield replace(Finding.to_acknowledge(FindingLevel.WARN, text, remedy, "no-budget"), action=action)
@@ -253,7 +254,7 @@ def _check_budgets(
         if budget.is_current and budget.expected_pods and budget.desired_healthy >= budget.expected_pods:
             requirement = f"{budget.expected_pods} pods, minimum {budget.desired_healthy}"
             text = f"PDB {budget.name} of {name} never allows a disruption ({requirement})"
-            remedy = f"set {describe_proposed_limit(ensemble)} on {budget.name}"
+            remedy = f"set {limit} on {budget.name}"
             yield Finding(closed_level, text, remedy, code="budget-closed")
 
 

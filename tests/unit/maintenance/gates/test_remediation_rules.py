@@ -98,5 +98,7 @@ def test_new_pdb_gets_a_limit_or_is_rejected(case, target, expected):
 def test_pdb_counts_pods_if_one_owner_has_no_scale():
     ensemble = with_second_statefulset(THREE).ensemble
     first, second = ensemble.owner_groups
+    first = replace(first, statefulset=replace(first.statefulset, replicas=2))
+    second = replace(second, statefulset=replace(second.statefulset, replicas=1))
     ensemble = replace(ensemble, owner_groups=(first, replace(second, controller=OwnerReference("Custom", "b", "b"))))
     assert describe_proposed_limit(ensemble) == "minAvailable: 2"

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from zktui.core.advice.command_hints import format_kubectl, format_zktui, get_connection_flags
 from zktui.core.advice.crowding import SPREAD_ACTION
+from zktui.core.diagnosis.budget_limit import propose_limit
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.problem import Place, Problem, Severity, SubjectKind
 from zktui.core.diagnosis.voter_list import UNLISTED_STATE, find_unlisted_members
@@ -102,7 +103,7 @@ def find_budget_problems(facts: Facts) -> Iterator[Problem]:
             kind=SubjectKind.ENSEMBLE,
             subject=facts.ensemble.name,
             summary="No PDB covers these members. A drain can break quorum",
-            next_step="add a PDB with maxUnavailable: 1.",
+            next_step=f"add a PDB with {propose_limit(facts.ensemble, view.config).describe()}.",
         )
     elif any(len(find_pod_budgets(member.pod, view.budgets)) > 1 for member in view.members):
         yield Problem(

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from zktui.core.advice import command_hints
+from zktui.core.diagnosis.budget_limit import BudgetLimit, list_unscalable_owners, propose_limit
 from zktui.core.diagnosis.voter_list import UNLISTED_STATE, find_unlisted_members, get_pod_name
 from zktui.core.discovery.client_ports import infer_listen_ports
 from zktui.core.kube.labels import Requirement, Selector
@@ -54,7 +55,7 @@ from zktui.operations.checks.rules.fixes import (
     list_patchable_groups,
 )
 from zktui.operations.checks.rules.missing_voters import advise_on_leftovers, find_missing_voters
-from zktui.util.text import format_count, join_names
+from zktui.util.text import format_count, join_names, summarize_names
 
 
 def check_deployment(inventory: Inventory) -> Iterable[Check]:
@@ -290,7 +291,9 @@ def _check_budget(inventory: Inventory) -> Check:
     budgets_by_pod = {name: _find_budgets(inventory, dict(labels)) for name, labels in labels_by_pod.items()}
     result, message = _evaluate_budgets(inventory, budgets_by_pod)
 
-    remedy = describe_fix(inventory, Setting.BUDGET, "Cover all members with exactly one that allows one disruption.")
+    limit = propose_limit(inventory.ensemble, inventory.config.value)
+    remedy = f"Cover all members with exactly one that allows one disruption ({limit.describe()})."
+    remedy = describe_fix(inventory, Setting.BUDGET, remedy)
     if all(budgets_by_pod.values()) and _count_tolerance(inventory).failures < 1:
         remedy = "No limit both allows a drain and protects quorum until the ensemble tolerates a failure."
 
@@ -303,7 +306,7 @@ def _check_budget(inventory: Inventory) -> Check:
         title="PodDisruptionBudget",
         evidence=(CheckEvidence(WHOLE_ENSEMBLE, result, message),),
         advice=f"Other tools' drains obey only the PDB. {remedy}",
-        fix_commands=_build_budget_commands(inventory, coverages.pop()) if has_fix else (),
+        fix_commands=_build_budget_commands(inventory, coverages.pop(), limit) if has_fix else (),
         manual_command="kubectl get pdb zk-pdb",
     )
 
@@ -340,14 +343,14 @@ def _evaluate_budgets(
     return _evaluate_budget_limit(budget, inventory)
 
 
-def _build_budget_commands(inventory: Inventory, budgets: Sequence[str]) -> tuple[str, ...]:
+def _build_budget_commands(inventory: Inventory, budgets: Sequence[str], limit: BudgetLimit) -> tuple[str, ...]:
     """Return the command that sets the limit of the members' only PDB, or that creates one for all of them."""
     ensemble = inventory.ensemble
     if budgets:
         is_safe = ensemble.is_statefulset and _count_tolerance(inventory).failures > 0
         if not is_safe or len(budgets) > 1 or not can_patch(inventory, Setting.BUDGET):
             return ()
-        change = {"spec": {"maxUnavailable": 1, "minAvailable": None}}
+        change = {"spec": limit.to_spec_patch()}
         return (build_patch_command(ensemble.namespace, "pdb", budgets[0], change),)
 
     if is_operator_managed(inventory):
@@ -355,7 +358,7 @@ def _build_budget_commands(inventory: Inventory, budgets: Sequence[str]) -> tupl
     selector = str(find_common_selector(inventory) or "")
     if not selector:
         return ()
-    argv = ("create", "pdb", f"{ensemble.name}-pdb", "--max-unavailable=1", f"--selector={selector}")
+    argv = ("create", "pdb", f"{ensemble.name}-pdb", limit.to_kubectl_flag(), f"--selector={selector}")
     return (command_hints.format_kubectl(*argv, namespace=ensemble.namespace),)
 
 
@@ -400,11 +403,17 @@ def _evaluate_budget_limit(budget: Unstructured, inventory: Inventory) -> tuple[
     if max_unavailable := get_text(budget, "spec", "maxUnavailable"):
         summary = f"{name} ({version}): maxUnavailable {max_unavailable}"
         allowed = _resolve_pod_count(max_unavailable, replicas)
+        needs_scale = True
     else:
         min_available = get_text(budget, "spec", "minAvailable")
         summary = f"{name} ({version}): minAvailable {min_available}"
         allowed = replicas - (_resolve_pod_count(min_available, replicas) or 0)
+        needs_scale = min_available.endswith("%")
 
+    unscalable = list_unscalable_owners(inventory.ensemble)
+    if needs_scale and unscalable:
+        message = f"{summary}; Kubernetes cannot apply it without a scale subresource ({summarize_names(unscalable)})"
+        return CheckResult.WARN, message
     if allowed is None:
         return CheckResult.UNKNOWN, summary
     if allowed < 1:
