@@ -49,12 +49,16 @@ class LogQuote(Struct, frozen=True):
             label = f"{self.kind} in its previous log"
         else:
             label = f"{self.kind} in its log"
+        return label if self.age_note is None else f"{label} ({self.age_note})"
 
+    @property
+    def age_note(self) -> str | None:
+        """When the lines were written, or None if they are from the time of the failure."""
         if not self.is_old:
-            return label
+            return None
         if self.failed_at is None:
-            return f"{label} (from {format_datetime(self.timestamp)})"
-        return f"{label} ({format_age(self.failed_at - self.timestamp)} before the failure)"
+            return f"from {format_datetime(self.timestamp)}"
+        return f"{format_age(self.failed_at - self.timestamp)} before the failure"
 
     @property
     def short_lines(self) -> tuple[str, ...]:

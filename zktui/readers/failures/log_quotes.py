@@ -193,7 +193,12 @@ class QuoteReader:
     def _add_label(self, quote: LogQuote, failed_at: float | None) -> LogQuote:
         if self._pod.init_container is not None:
             quote = replace(quote, init_container=sanitize(self._container))
-        old_before = self._now - MAX_CURRENT_AGE if failed_at is None else failed_at - DETECTION_DELAY
+        if failed_at is not None:
+            old_before = failed_at - DETECTION_DELAY
+        elif quote.kind is QuoteKind.ERROR:
+            old_before = self._now - DETECTION_DELAY
+        else:
+            old_before = self._now - MAX_CURRENT_AGE  # A server that cannot join may wait a minute to warn again.
         return replace(quote, is_old=0 < quote.timestamp < old_before, failed_at=failed_at)
 
 

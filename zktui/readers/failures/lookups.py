@@ -125,6 +125,8 @@ class _Schedule:
     result: Lookup | None = None
     exits: Sequence[ContainerExit] = ()
     """The exits that were known when the last lookup began."""
+    unready_since: float | None = None
+    """Since when the pod was not Ready, as was known then."""
 
 
 class LookupMonitor:
@@ -151,8 +153,13 @@ class LookupMonitor:
             # An exit is looked up at once, because only the Events show whether a probe has caused it.
             exits = _list_exits(suspect)
             has_new_exit = any(ended not in schedule.exits for ended in exits)
-            if schedule.task is None and (has_new_exit or now >= schedule.due):
+            # So is a quote whose pod is no longer Ready, because its age counts up to that time.
+            unready_since = suspect.member.pod.unready_since if suspect.member is not None else None
+            has_quote = schedule.result is not None and schedule.result.quote is not None
+            has_new_age = has_quote and unready_since != schedule.unready_since
+            if schedule.task is None and (has_new_exit or has_new_age or now >= schedule.due):
                 schedule.exits = exits
+                schedule.unready_since = unready_since
                 schedule.task = asyncio.create_task(self._look_up(suspect, schedule))
                 self._tasks.add(schedule.task)
                 schedule.task.add_done_callback(self._tasks.discard)
@@ -205,8 +212,11 @@ def _list_exits(suspect: Suspect) -> Sequence[ContainerExit]:
 
 
 def _repeats_quote(new: LogQuote | None, old: LogQuote | None) -> bool:
-    """Return whether two quotes differ only in numbers, as those of each retry do. A run would report every one."""
-    if new is None or old is None:
+    """Return whether two quotes differ only in numbers, as those of each retry do. A run would report every one.
+
+    A new age is a difference. It is often known only after the first lookup, once the pod is no longer Ready.
+    """
+    if new is None or old is None or new.age_note != old.age_note:
         return False
     new_words = {_NUMBER_PATTERN.sub("", line) for line in new.lines}
     old_words = {_NUMBER_PATTERN.sub("", line) for line in old.lines}

@@ -82,6 +82,12 @@ async def test_error_from_long_before_the_exit_is_dated(age, is_old):
     assert (await read_quote(EXITED, ContainerLogs({age: "ERROR Broken"}))).is_old is is_old
 
 
+@pytest.mark.parametrize(("age", "is_old"), [(40, False), (95, True)])
+async def test_error_of_a_silent_member_whose_pod_is_still_ready_is_dated(age, is_old):
+    quote = await read_quote(running_for(900, ready=True), ContainerLogs({age: "ERROR Broken"}))
+    assert quote.is_old is is_old
+
+
 async def test_log_without_its_end_is_not_quoted():
     assert await read_quote(EXITED, ContainerLogs({5: "ERROR Not the last"}, complete=False)) is None
 

@@ -20,6 +20,7 @@ from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import Node, OwnerReference, Pod
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import Member, MemberReport, ServerMode
+from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.service import MaintenanceService
@@ -127,6 +128,26 @@ async def test_monitor_keeps_a_quote_while_only_its_numbers_change() -> None:
         quotes += causes[0].quote.lines
     await monitor.close()
     assert quotes == ["no answer from port 4001", "no answer from port 4001", "disk is gone"]
+
+
+async def test_monitor_gives_a_quote_its_age_as_soon_as_the_pod_is_not_ready() -> None:
+    clock = FakeClock()
+    logs = FakeLogs()
+    now = clock.timestamp()
+    ready = replace(make_pod("zk-1"), ready=True, start_times=((ENSEMBLE.container, now - 900),))
+    logs.history[ready.uid] = [
+        LogLine(ready.name, ready.uid, format_log_stamp(now - 200), "08:00:00 ERROR Lost a peer")
+    ]
+    reader = LookupReader(logs, clock)
+    monitor = LookupMonitor(reader, clock)
+    (first,) = await monitor.read_now([suspect_pod(ready)])
+    assert first.quote.failed_at is None
+
+    unready = suspect_pod(replace(ready, ready=False, unready_since=now - 1))
+    (watched,) = await monitor.read_now([unready])
+    await monitor.close()
+    assert watched.quote.failed_at == now - 1
+    assert watched.quote.label == (await reader.read(unready)).quote.label
 
 
 async def test_forbidden_events_are_requested_once_and_hung_ones_time_out(monkeypatch: pytest.MonkeyPatch) -> None:
