@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
+from os.path import commonprefix
 
 REDACTED = "[hidden]"
 _SECRET_PATTERNS = (
-    re.compile(r"(?s)(-----BEGIN [A-Z ]*PRIVATE KEY-----).*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z)"),
+    re.compile(r"(?s)(-----BEGIN [A-Z ]*PRIVATE KEY-----)(?!\[hidden\]).*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z)"),
     # The scheme is kept, because it shows which credential was wrong.
     re.compile(r"(?i)\b(bearer |basic )[\w.~+/=-]{8,}"),
     re.compile(r"\b()eyJ[\w-]{8,}(?:\.[\w-]*){0,4}"),
@@ -39,18 +40,29 @@ _COMMAND_PATTERNS = (
     rf"({_ECHO}){_SHELL_WORD}(?= *\|[^;&|]{{0,200}}?{_READS_STDIN})",
     rf"""(?i)({_HEADER})(?! |(?:\w+ )?(?:\$|\[hidden\]))(?:(?<= )[^'"\n]+(?=['"])|[^\s'"]+)""",
     # A URL without its scheme, as govc takes it.
-    rf"""((?:(?<![\w-])-u +|--url[ =]|_URL=)['"]?(?![a-z]+://){_USER})(?!\$)[^\s'"]+(?=@)""",
+    rf"""((?:(?<![\w-])-u +|--url[ =]|_URL=)['"]?(?![a-z]+://){_USER})(?!\$)[^\s'"]{{1,1024}}(?=@)""",
 )
 """The usual ways to pass a secret on a command line. A value that comes from a variable or a command stays visible.
 
 They are compiled on first use, because most commands never need them.
 """
+_ERRORS = r"permission denied|no such file|unbound|read-only|(?:command |executable file )?not found"
+"""What follows the name of a file, a variable or a program in an error message."""
+_VOLUME_ERROR = r'" : (?:secret|configmap|object|failed|references|couldn\'t|rpc error|mount failed)\b'
+"""What follows the name of a volume in the kubelet's FailedMount Event."""
 _LOG_SECRET_PATTERN = re.compile(
-    r"""(?i)((?:passwords?|passwd)["']? *(?:=|:(?! *(?:permission denied|no such file|unbound|read-only))) *"""
+    rf"""(?i)((?:passwords?|passwd)(?!{_VOLUME_ERROR})["']? *(?:=|:(?! *(?:{_ERRORS}))) *"""
     r"""|superDigest *= *|\buser_\w{1,64} *= *(?=")|-(?:src|dest)?(?:store|key)pass +|\bpass:)"""
     r"""(?!\[hidden\])(?:"[^"]*"?|\S+)"""
 )
 """Matches the secrets of zoo.cfg, a JAAS file, keytool and openssl."""
+_HINT_PATTERN = re.compile(
+    r"pass|_pw|secret|token|private\s+key|key-data|(?:api|access)[_-]?key|bearer\s|basic\s|eyj|superdigest|user_"
+    r"|(?:auth|authorization|cookie|session-id):|@|\s-"
+)
+"""Every pattern above needs one of these in the case-folded text. Most of the cluster's messages have none."""
+MAX_MESSAGE_CHARS = 16_384
+"""A longer message from the cluster is cut. The kubelet keeps 10 KiB of a probe's output."""
 
 MIN_SECRET_LENGTH = 6
 """A shorter secret is not registered, because it could be an ordinary word."""
@@ -68,13 +80,18 @@ def register_secrets(*secrets: str) -> None:
 
 def redact_secrets(text: str) -> str:
     """Return the text with private keys, tokens and passwords replaced by `REDACTED`."""
+    text = _redact_registered(text)
+    for pattern in _SECRET_PATTERNS:
+        text = pattern.sub(rf"\g<1>{REDACTED}", text)
+    return text
+
+
+def _redact_registered(text: str) -> str:
     for value in sorted(_registered, key=len, reverse=True):
         if len(value) >= MIN_SUBSTRING_LENGTH:
             text = text.replace(value, REDACTED)
         elif value in text:  # whole words only, because a password may be `secret`
             text = re.sub(rf"(?<!\w){re.escape(value)}(?!\w)", REDACTED, text)
-    for pattern in _SECRET_PATTERNS:
-        text = pattern.sub(rf"\g<1>{REDACTED}", text)
     return text
 
 
@@ -89,3 +106,29 @@ def redact_command(command: str) -> str:
 def redact_log_line(text: str) -> str:
     """Return a log line without its secrets. A start script may print its commands and the server's settings."""
     return redact_command(_LOG_SECRET_PATTERN.sub(rf"\g<1>{REDACTED}", redact_secrets(text)))
+
+
+def redact_message(message: str) -> str:
+    """Return the message of an Event, a container or a condition without secrets. It may quote a program's output."""
+    if len(message) <= MAX_MESSAGE_CHARS:
+        return _redact_lines(message)
+
+    # A secret that the cut has made unrecognizable is redacted only in the longer text, so the two differ from there.
+    shorter = _redact_lines(message[:MAX_MESSAGE_CHARS])
+    longer = _redact_lines(message[: 2 * MAX_MESSAGE_CHARS])
+    return f"{commonprefix((shorter, longer))}…"  # noqa: RUF071 - texts, not paths
+
+
+def _redact_lines(text: str) -> str:
+    """Keep the lines and their spacing, unless a secret is recognizable only once they are joined."""
+    if not text:
+        return text
+    if _HINT_PATTERN.search(text.casefold()) is None:
+        return _redact_registered(text)
+
+    redacted = redact_log_line(text)
+    joined = " ".join(redacted.split())
+    if joined == redacted:
+        return redacted
+    redacted_again = redact_log_line(joined)
+    return redacted if redacted_again == joined else redacted_again

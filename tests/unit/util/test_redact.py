@@ -1,8 +1,8 @@
-"""Secrets in a shell command are hidden, and the rest of the command stays readable."""
+"""Secrets in a shell command or a message from the cluster are hidden, and the rest stays readable."""
 
 import pytest
 
-from zktui.util.redact import REDACTED, redact_command
+from zktui.util.redact import MAX_MESSAGE_CHARS, REDACTED, redact_command, redact_message
 
 
 @pytest.mark.parametrize(
@@ -42,6 +42,7 @@ from zktui.util.redact import REDACTED, redact_command
 )
 def test_secret_is_hidden(command):
     assert redact_command(command.replace("%", "hunter2")) == command.replace("%", REDACTED)
+    assert "hunter2" not in redact_message(command.replace("%", "hunter2"))
 
 
 @pytest.mark.parametrize("secret", ["'two words'", '"two words"'])
@@ -65,6 +66,7 @@ def test_quoted_secret_is_hidden_whole(secret):
 )
 def test_no_part_of_a_quoted_secret_remains(command):
     assert "words" not in redact_command(command)
+    assert "words" not in redact_message(command)
 
 
 @pytest.mark.parametrize(
@@ -85,3 +87,57 @@ def test_no_part_of_a_quoted_secret_remains(command):
 )
 def test_command_without_a_secret_is_unchanged(command):
     assert redact_command(command) == command
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        "ssl.keyStore.password=%",
+        "PASSWORD:\t%",
+        "password:\n  %",
+        "bmc --password\n%",
+        'user_admin="%"',
+        "superDigest=%",
+        "apiKey: '%'",
+        "client-key-data: '%'",
+        "Authorization: Bearer %",
+        "Authorization: Basic %",
+        "Bearer\t%",
+        "eyJ%",
+        "-----BEGIN PRIVATE KEY-----\n%\n-----END PRIVATE KEY-----",
+    ],
+)
+def test_secret_in_a_message_is_hidden_and_the_last_line_remains(message):
+    redacted = redact_message(f"Probe failed: {message.replace('%', 'hunter2hunter2')}\nConnection refused")
+    assert "hunter2" not in redacted
+    assert redacted.endswith("Connection refused")
+
+
+def test_message_keeps_its_lines():
+    assert redact_message("+ login password=hunter2\n  refused\n") == f"+ login password={REDACTED}\n  refused\n"
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        'MountVolume.SetUp failed for volume "tls" : secret "tls" not found',
+        'MountVolume.SetUp failed for volume "zk-password" : secret "zk-password" not found',
+        'MountVolume.SetUp failed for volume "passwords" : configmap "zk" not found',
+        "couldn't find key password in Secret default/zk",
+        "Liveness probe failed: sh: 1: check-password: not found",
+        'exec: "check-password": executable file not found in $PATH',
+        "Init container set-password failed startup probe",
+    ],
+)
+def test_kubernetes_own_words_stay_readable(message):
+    assert redact_message(message) == message
+
+
+@pytest.mark.parametrize("secret", ["https://admin:hunter2hunter2@bmc", 'token: "hunter2 hunter2"'])
+def test_cut_of_a_long_message_exposes_no_part_of_a_secret(secret):
+    for kept in range(len(secret)):
+        padding = "." * (MAX_MESSAGE_CHARS - kept)
+        redacted = redact_message(padding + secret + " more" * MAX_MESSAGE_CHARS)
+        assert redacted.startswith(padding)
+        assert "hun" not in redacted
+        assert len(redacted) <= MAX_MESSAGE_CHARS + len(REDACTED)

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from msgspec import Struct
 
-from zktui.core.kube.unstructured import Unstructured, find_timestamp, get_int, get_text
+from zktui.core.kube.unstructured import Unstructured, find_timestamp, get_int, get_message, get_text
 
 NODE_EVENTS_NAMESPACE = "default"
 
@@ -14,6 +16,7 @@ class ObservedEvent(Struct, frozen=True, kw_only=True):
 
     reason: str
     message: str
+    """Redacted, but not escaped. It may have several lines."""
     is_warning: bool
     object_kind: str = ""
     object_name: str = ""
@@ -34,7 +37,7 @@ def decode_event(document: Unstructured) -> ObservedEvent:
     """Decode an Event. One that was written through events.k8s.io has its times and its count in other fields."""
     return ObservedEvent(
         reason=get_text(document, "reason"),
-        message=get_text(document, "message"),
+        message=get_message(document),
         is_warning=get_text(document, "type") == "Warning",
         object_kind=get_text(document, "involvedObject", "kind"),
         object_name=get_text(document, "involvedObject", "name"),

@@ -10,6 +10,7 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import cast
 
+from zktui.util.redact import redact_message
 from zktui.util.text import parse_timestamp
 
 Unstructured = Mapping[str, object]
@@ -40,6 +41,11 @@ def get_string(document: object, *path: str | int) -> str:
     """Return the string at the path, or "" for any other value. Unlike `get_text`, it does not convert numbers."""
     value = get_nested(document, *path)
     return value if isinstance(value, str) else ""
+
+
+def get_message(document: object, *path: str | int) -> str:
+    """Return the `message` of the Event, container state or condition at the path, without its secrets."""
+    return redact_message(get_text(document, *path, "message"))
 
 
 def get_float(document: object, *path: str | int) -> float:

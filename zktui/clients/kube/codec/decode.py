@@ -40,6 +40,7 @@ from zktui.core.kube.objects import (
     VolumeClaim,
 )
 from zktui.core.kube.overrides import parse_override_annotations
+from zktui.util.redact import redact_message
 from zktui.util.text import parse_timestamp
 
 ZONE_LABELS = (
@@ -102,7 +103,7 @@ def decode_pod(item: structs.Pod) -> Pod:
         ip=status.pod_ip,
         mirror=MIRROR_ANNOTATION in (meta.annotations or {}),
         reason=reason,
-        message=message,
+        message=redact_message(message),
         disruption_target=(target.reason or "DisruptionTarget") if target is not None else "",
         spec=spec,
         override=parse_override_annotations(meta.annotations),
@@ -272,7 +273,7 @@ def _find_sync_error(status: structs.PodDisruptionBudgetStatus) -> str:
     condition = find_condition(status.conditions, "DisruptionAllowed")
     if condition is None or condition.reason != "SyncFailed":
         return ""
-    return condition.message or "SyncFailed"
+    return redact_message(condition.message or "SyncFailed")
 
 
 def decode_claim(item: structs.PersistentVolumeClaim) -> VolumeClaim:
