@@ -68,7 +68,7 @@ def test_process_drill_kills_server_and_sees_it_rejoin(cluster: ScenarioCluster,
     ]
     evidence = next(e for e in exits["evidence"] if e["member"] == member["pod"])
     assert evidence["result"] == "warn"
-    assert "143 (SIGTERM)" in evidence["message"]
+    assert "143, SIGTERM" in evidence["message"]
 
 
 def test_drills_are_rejected_when_quorum_has_no_spare(cluster: ScenarioCluster, api: RawApiClient) -> None:

@@ -8,11 +8,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from zktui.core.zookeeper.server_address import is_ip_address
-from zktui.incident.model import (
-    EventKind,
-    IncidentEvent,
-    LoggedClient,
-)
+from zktui.incident.model import EventKind, IncidentEvent, LoggedClient
 from zktui.readers.load.client_pods import ClientPods, PodLocator, get_ip, is_loopback
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names

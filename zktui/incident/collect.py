@@ -3,25 +3,21 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Iterator, Sequence
+from collections.abc import Awaitable, Sequence
 from dataclasses import dataclass, field
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.api_resources import EVENTS
-from zktui.core.kube.events import NODE_EVENTS_NAMESPACE
+from zktui.core.kube.events import NODE_EVENTS_NAMESPACE, ObservedEvent, decode_event
 from zktui.core.kube.unstructured import Unstructured
 from zktui.incident.client_addresses import name_clients
 from zktui.incident.expected import mark_expected
 from zktui.incident.from_events import convert_kube_events
+from zktui.incident.from_exits import iter_exits
 from zktui.incident.from_members import MemberFindings, examine_member
 from zktui.incident.log_scan import LogScan
-from zktui.incident.model import (
-    EventKind,
-    EventSource,
-    IncidentEvent,
-    IncidentSources,
-)
+from zktui.incident.model import EventKind, EventSource, IncidentEvent, IncidentSources
 from zktui.incident.repeated_messages import hide_znode_data, list_repeated
 from zktui.incident.timeline import build_timeline, convert_run_steps
 from zktui.maintenance.report.archive import list_runs
@@ -93,12 +89,11 @@ async def collect_evidence(
 
     If the members have not been polled yet, pass a task that returns the view with their roles and settings.
     """
-    evidence = IncidentEvidence(list(_iter_exits(view, since)))
+    evidence = IncidentEvidence()
     await asyncio.gather(
         _read_logs(sources, view, since, evidence),
-        _read_events(sources, view, since=since, until=until, evidence=evidence),
         _read_runs(sources, view, since, evidence),
-        _examine_members(sources, view, since, evidence),
+        _examine_members(sources, view, since=since, until=until, evidence=evidence),
     )
     if polled_view is not None:
         view = await polled_view
@@ -116,9 +111,12 @@ def _list_current_epochs(view: EnsembleView) -> list[int]:
 
 
 async def _examine_members(
-    sources: IncidentSources, view: EnsembleView, since: float, evidence: IncidentEvidence
+    sources: IncidentSources, view: EnsembleView, since: float, until: float, evidence: IncidentEvidence
 ) -> None:
-    lookups = [examine_member(sources, view.ensemble, member.pod, since) for member in view.members]
+    """Read the Events first, because they show why a container ended, and so whether its log is worth quoting."""
+    kube_events = await _read_events(sources, view, since=since, until=until, evidence=evidence)
+    evidence.events += iter_exits(view, kube_events, since)
+    lookups = [examine_member(sources, view.ensemble, member.pod, since, kube_events) for member in view.members]
     evidence.members = await asyncio.gather(*lookups)
 
 
@@ -128,24 +126,6 @@ def _add_unlogged_election(evidence: IncidentEvidence) -> None:
         election = member.to_election()
         if election is not None and not is_logged:
             evidence.events.append(election)
-
-
-def _iter_exits(view: EnsembleView, since: float) -> Iterator[IncidentEvent]:
-    for member in view.members:
-        pod = member.pod
-        for ended in pod.list_exits(since):
-            text = ended.describe(view.ensemble.get_owner_group(pod).container)
-            if pod.restarts > 1:
-                text += f"; the pod has {pod.restarts} restarts"
-            yield IncidentEvent(
-                timestamp=ended.finished_at,
-                until=ended.finished_at,
-                kind=EventKind.EXITED,
-                member=pod.name,
-                text=text[0].upper() + text[1:],
-                severe=True,
-                source=EventSource.POD,
-            )
 
 
 async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float, evidence: IncidentEvidence) -> None:
@@ -189,9 +169,10 @@ def _redact_lines(event: IncidentEvent) -> IncidentEvent:
 
 async def _read_events(
     sources: IncidentSources, view: EnsembleView, since: float, until: float, evidence: IncidentEvidence
-) -> None:
+) -> list[ObservedEvent]:
+    """Add the Events of the members and their nodes to the evidence. Return all that were read, of any time."""
     if sources.objects is None:
-        return
+        return []
     documents: list[Unstructured] = []
     for namespace in dict.fromkeys((view.ensemble.namespace, NODE_EVENTS_NAMESPACE)):
         reply = await sources.objects.list(EVENTS, namespace)
@@ -206,6 +187,7 @@ async def _read_events(
     names = {pod.name for pod in pods}
     nodes = {pod.node for pod in pods}
     evidence.events += convert_kube_events(documents, names, nodes=nodes, since=since, until=until, current_pods=pods)
+    return [decode_event(document) for document in documents]
 
 
 async def _read_runs(sources: IncidentSources, view: EnsembleView, since: float, evidence: IncidentEvidence) -> None:

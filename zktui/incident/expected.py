@@ -9,14 +9,7 @@ from typing import NamedTuple
 from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.quorum_verifier import majority_size
 from zktui.incident.expiries import separate_uncommitted_expiries
-from zktui.incident.model import (
-    ROLE_KINDS,
-    STOP_KINDS,
-    SYNC_KINDS,
-    EventKind,
-    EventSource,
-    IncidentEvent,
-)
+from zktui.incident.model import ROLE_KINDS, STOP_KINDS, SYNC_KINDS, EventKind, EventSource, IncidentEvent
 from zktui.incident.quorum_loss import QuorumLoss, find_quorum_losses
 from zktui.incident.timeline import CAUSE_WINDOW, sort_events
 from zktui.incident.voters import count_voters, get_sync_timeout, list_observers

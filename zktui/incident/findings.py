@@ -11,11 +11,7 @@ from zktui.core.cache.view import EnsembleView
 from zktui.incident.episodes import Episode, list_episodes
 from zktui.incident.expected import CLOCK_SLACK
 from zktui.incident.lifecycles import ROUNDING_SECONDS
-from zktui.incident.model import (
-    LEAVE_KINDS,
-    EventKind,
-    IncidentEvent,
-)
+from zktui.incident.model import LEAVE_KINDS, EventKind, IncidentEvent
 from zktui.incident.quorum_loss import (
     SAME_ELECTION_SECONDS,
     QuorumLoss,

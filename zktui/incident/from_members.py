@@ -3,19 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
+from zktui.core.kube.events import ObservedEvent, select_own_events
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.types import Ensemble, Member, ServerMode
-from zktui.incident.model import (
-    EventKind,
-    EventSource,
-    IncidentEvent,
-    IncidentSources,
-    RoleChange,
-)
+from zktui.incident.model import EventKind, EventSource, IncidentEvent, IncidentSources, RoleChange
 from zktui.readers.failures.log_quotes import QuoteReader
 
 POLL_TIMEOUT = 3.0
@@ -48,7 +44,9 @@ class MemberFindings:
         )
 
 
-async def examine_member(sources: IncidentSources, ensemble: Ensemble, pod: Pod, since: float) -> MemberFindings:
+async def examine_member(
+    sources: IncidentSources, ensemble: Ensemble, pod: Pod, since: float, kube_events: Sequence[ObservedEvent] = ()
+) -> MemberFindings:
     """Return what is found in time. This needs no permission beyond the logs, so a failed query is no error."""
     findings = MemberFindings(pod.name, is_down=not pod.ready)
     with suppress(TimeoutError):
@@ -58,7 +56,14 @@ async def examine_member(sources: IncidentSources, ensemble: Ensemble, pod: Pod,
                 findings.elected_at = await _read_election_time(sources, ensemble, pod)
 
             container = ensemble.get_owner_group(pod).container
-            reader = QuoteReader(sources.logs, pod, container, sources.clock.timestamp(), deadline=timeout.when())
+            reader = QuoteReader(
+                sources.logs,
+                pod,
+                container,
+                sources.clock.timestamp(),
+                events=select_own_events(kube_events, pod.uid),
+                deadline=timeout.when(),
+            )
             if findings.is_down and pod.has_log and not pod.is_terminating:
                 findings.quote = await reader.read_quote(is_electing=role is ServerMode.LOOKING)
             if findings.quote is None and reader.has_exited_since(since):

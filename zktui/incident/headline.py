@@ -10,12 +10,7 @@ from zktui.core.diagnosis.problem import Problem
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.incident.collect import IncidentEvidence
 from zktui.incident.findings import Elections, Findings
-from zktui.incident.model import (
-    ROLE_KINDS,
-    EventKind,
-    IncidentEvent,
-    get_problem_label,
-)
+from zktui.incident.model import ROLE_KINDS, EventKind, IncidentEvent, get_problem_label
 from zktui.incident.quorum_loss import QuorumLoss, StartBasis, get_lost_leader
 from zktui.util.document import Styled, TextStyle
 from zktui.util.text import format_count, format_duration, summarize_names

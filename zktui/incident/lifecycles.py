@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from zktui.core.diagnosis.exits import is_probe_kill
 from zktui.core.kube.events import ObservedEvent
 from zktui.core.kube.objects import Pod
 
@@ -51,8 +52,7 @@ class Lifecycles:
         return False
 
     def _is_stopping(self, event: ObservedEvent, time: float) -> bool:
-        # The kubelet also reports Killing when it restarts a container for a failed probe.
-        stops = [other for other in self._list_events(event, "Killing") if "probe" not in other.message]
+        stops = [other for other in self._list_events(event, "Killing") if not is_probe_kill(other)]
         return any(stop <= time <= stop + STOP_SECONDS for stop in _list_times(stops))
 
     def _list_starts(self, event: ObservedEvent) -> list[float]:

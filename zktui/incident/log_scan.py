@@ -12,10 +12,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import is_server_info
 from zktui.incident.from_logs import IncidentScanner
-from zktui.incident.model import (
-    EventKind,
-    IncidentEvent,
-)
+from zktui.incident.model import EventKind, IncidentEvent
 from zktui.incident.signatures import SNAP_TEXT
 from zktui.logs.history import LogHistoryReader
 from zktui.logs.sort_keys import stamp_sort_key

@@ -15,12 +15,7 @@ from zktui.core.logs.polls import is_poll
 from zktui.core.logs.quote_selection import make_quotable
 from zktui.core.zookeeper.log_quote import strip_packages
 from zktui.incident.client_addresses import find_address
-from zktui.incident.model import (
-    MAX_EVIDENCE_LINES,
-    EventKind,
-    IncidentEvent,
-    LoggedClient,
-)
+from zktui.incident.model import MAX_EVIDENCE_LINES, EventKind, IncidentEvent, LoggedClient
 from zktui.incident.routine_messages import is_routine
 from zktui.util.text import parse_timestamp, summarize_names
 

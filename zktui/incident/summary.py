@@ -11,13 +11,7 @@ from zktui.core.zookeeper.log_quote import iter_quote_blocks
 from zktui.incident.collect import IncidentEvidence
 from zktui.incident.findings import Elections, Findings, summarize_timeline
 from zktui.incident.headline import build_headline, describe_exit, describe_length, qualify
-from zktui.incident.model import (
-    ROLE_KINDS,
-    EventKind,
-    EventSource,
-    IncidentEvent,
-    get_problem_label,
-)
+from zktui.incident.model import ROLE_KINDS, EventKind, EventSource, IncidentEvent, get_problem_label
 from zktui.incident.quorum_loss import QuorumLoss, StartBasis, list_role_changes
 from zktui.incident.voters import get_sync_timeout
 from zktui.util.document import Document, Fields, Paragraph, Styled, Text, TextStyle, build_section

@@ -24,10 +24,7 @@ from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.incident.collect import IncidentEvidence, collect_evidence
 from zktui.incident.entries.build import is_shortened, list_entries
-from zktui.incident.model import (
-    EventKind,
-    IncidentEvent,
-)
+from zktui.incident.model import EventKind, IncidentEvent
 from zktui.incident.summary import build_summary_document
 from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
 from zktui.monitoring.current_problems import measure_problems

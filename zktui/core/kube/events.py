@@ -48,3 +48,8 @@ def decode_event(document: Unstructured) -> ObservedEvent:
         last_seen=find_timestamp(document, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",)),
         created_at=find_timestamp(document, ("metadata", "creationTimestamp")),
     )
+
+
+def select_own_events(events: Iterable[ObservedEvent], uid: str) -> list[ObservedEvent]:
+    """Return the Events of one object, without those of an earlier object with the same name."""
+    return [event for event in events if event.object_uid == uid]

@@ -29,7 +29,6 @@ NODE_NAME_FIELD = "metadata.name"
 """The `matchFields` key that selects a node by name instead of by label."""
 TEMPLATE_HASH_LABELS = {"pod-template-hash": "Deployment", "rollouts-pod-template-hash": "Rollout"}
 """The labels whose value is the suffix of a pod's ReplicaSet name, each with the kind that owns the ReplicaSet."""
-SIGNAL_BY_EXIT_CODE = {130: "SIGINT", 134: "SIGABRT", 137: "SIGKILL", 139: "SIGSEGV", 143: "SIGTERM"}
 
 
 class PodKey(NamedTuple):
@@ -259,21 +258,12 @@ class ContainerExit(Struct, frozen=True):
     started_at: float = 0.0
     finished_at: float = 0.0
     reason: str = ""
-    start_error: str | None = None
-    """The runtime's message, if it could not start the container's command."""
+    message: str = ""
+    """The container's termination message, or the runtime's if it could not start the command. It is redacted."""
     memory_limit: str | None = None
     """The limit of the container, or else of its pod, as a quantity such as `512Mi`."""
     probes: tuple[str, ...] = ()
     """The container's probes that can get it killed: `startup`, `liveness` or both."""
-
-    def describe(self, server: str) -> str:
-        """Return a clause that can follow the pod's name. It names the container unless that is `server`."""
-        reason = self.reason
-        if reason in ("", "Error"):
-            reason = SIGNAL_BY_EXIT_CODE.get(self.code, reason)
-        subject = "" if self.container == server else f"sidecar {self.container} "
-        clause = f"{subject}exited with code {self.code}"
-        return f"{clause} ({reason})" if reason else clause
 
 
 class ContainerWait(Struct, frozen=True):

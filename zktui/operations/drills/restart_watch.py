@@ -7,10 +7,12 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, Protocol
 
+from zktui.core.diagnosis.exits import judge_exit
 from zktui.core.interfaces import Success
 from zktui.core.kube.api_resources import PODS
+from zktui.core.kube.container_status import decode_container_status, find_container_status
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Unstructured, get_int, get_mapping, get_nested, get_objects, get_text
+from zktui.core.kube.unstructured import Unstructured, get_int, get_nested, get_objects, get_text
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import ServerMode
@@ -20,7 +22,6 @@ from zktui.maintenance.gates.phrases import describe_sync_state
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.operations.checks.rules.exit_status import describe_termination
 from zktui.operations.drills.model import DrillClients, ProcessOutcome
 from zktui.util.structs import replace, takes_fields_of
 from zktui.util.text import format_duration
@@ -138,10 +139,8 @@ class RestartWatcher:
         return reply.value if isinstance(reply, Success) else None
 
     def _get_container_status(self, document: Unstructured) -> Unstructured:
-        empty: Unstructured = {}
-        statuses = get_objects(document, "status", "containerStatuses")
         container = self._ensemble.get_owner_group(self._pod).container
-        return next((status for status in statuses if get_text(status, "name") == container), empty)
+        return find_container_status(document, container) or {}
 
     def _track_quorum(self, snapshot: ClusterSnapshot) -> None:
         """Record changes of the quorum and the leader, from the members' own replies."""
@@ -182,9 +181,8 @@ class RestartWatcher:
         if self._outcome.restarted is not None or not self._has_restarted(document):
             return
 
-        status = self._get_container_status(document)
-        terminated = get_mapping(status, "state", "terminated") or get_mapping(status, "lastState", "terminated")
-        exit_reason = describe_termination(terminated) if terminated else ""
+        ended = decode_container_status(self._get_container_status(document)).last_exit
+        exit_reason = judge_exit(ended).summarize() if ended is not None else ""
         self._update_outcome(restarted=self._get_elapsed(), exit_reason=exit_reason)
         if self._outcome.stopped is None:  # it restarted between two polls
             self._update_outcome(stopped=self._outcome.restarted)

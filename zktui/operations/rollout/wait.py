@@ -8,7 +8,8 @@ from zktui.core.interfaces import Success
 from zktui.core.kube.api_resources import (
     PODS,
 )
-from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
+from zktui.core.kube.container_status import decode_container_status
+from zktui.core.kube.unstructured import Unstructured, get_message, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.engine.monitor import create_monitor
 from zktui.operations.rollout.member_order import describe_quorum
@@ -102,10 +103,9 @@ def pod_waiting_reason(pod: Unstructured) -> str:
     """Return why a pod is not running according to its status, such as a scheduling failure, image error or crash."""
     for condition in get_objects(pod, "status", "conditions"):
         if get_text(condition, "type") == "PodScheduled" and get_text(condition, "status") == "False":
-            return get_text(condition, "message") or get_text(condition, "reason")
+            return get_message(condition) or get_text(condition, "reason")
     for status in get_objects(pod, "status", "containerStatuses"):
-        waiting = get_text(status, "state", "waiting", "reason")
-        if waiting:
-            message = get_text(status, "state", "waiting", "message")
-            return f"{waiting}: {message}" if message else waiting
+        wait = decode_container_status(status).wait
+        if wait is not None and wait.reason:
+            return f"{wait.reason}: {wait.message}" if wait.message else wait.reason
     return ""

@@ -7,7 +7,9 @@ import re
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from zktui.core.diagnosis.exits import judge_exit
 from zktui.core.interfaces import LogSource
+from zktui.core.kube.events import ObservedEvent
 from zktui.core.kube.objects import ContainerExit, Pod
 from zktui.core.logs.excerpts import Excerpt
 from zktui.core.logs.parser import LogLevel
@@ -38,8 +40,8 @@ _ELECTION_PATTERN = re.compile(r"^LOOKING$")
 _STARTED_PATTERN = re.compile(r"\b(?:LOOKING|FOLLOWING|LEADING|OBSERVING)\b|Peer state changed: ")
 _LOADING_PATTERN = re.compile(r"Reading snapshot |Getting a snapshot from leader|Snapshotting: |^Using config: ")
 """A server with much data can be silent for minutes after such a line."""
-_KILLED_EXIT_CODES = (129, 130, 137, 143)
-"""SIGHUP, SIGINT, SIGKILL and SIGTERM. A process that crashes raises other signals."""
+_KILL_NOTICE_PATTERN = re.compile(r"(?:\S+: line \d+: +\d+ )?(?:Killed|Terminated)(?:$|  )")
+"""What a shell prints when its child gets SIGKILL or SIGTERM."""
 
 
 class QuoteReader:
@@ -52,13 +54,13 @@ class QuoteReader:
         server_container: str,
         now: float,
         *,
-        was_killed: bool = False,
+        events: Sequence[ObservedEvent] = (),
         deadline: float | None = None,
         digests: DigestCache | None = None,
     ) -> None:
         """`now` is in seconds since the epoch.
 
-        `was_killed` says that the kubelet killed the container, which a wrapper script's exit code may hide.
+        `events` are those of the pod. They show a kill by the kubelet, which a wrapper script's exit code may hide.
         `deadline` is the event loop's time at which the caller gives up. A caller that repeats its lookups should pass
         the same `digests` each time.
         """
@@ -66,7 +68,7 @@ class QuoteReader:
         self._pod = pod
         self._container = pod.get_log_container(server_container)
         self._now = now
-        self._was_killed = was_killed
+        self._events = events
         self._deadline = deadline
         self._digests = digests or DigestCache()
 
@@ -75,7 +77,7 @@ class QuoteReader:
         running_since = self._running_since
         if running_since is None:
             # Until a container is restarted, the kubelet serves the log of the one that has exited.
-            quote = select_quote(await self._read_excerpts(_has_failure))
+            quote = await self._read_last_words(self._last_exit, previous=False)
             return self._quote_exit(quote, self._last_exit) if quote else await self.read_previous_quote()
 
         is_stuck = partial(self._is_stuck, running_since=running_since, is_electing=is_electing)
@@ -97,10 +99,10 @@ class QuoteReader:
         """Return the quote for the container before the last restart, or None if it was killed without an error."""
         if not self._pod.has_previous_log:
             return None
-        quote = select_quote(await self._read_excerpts(_has_failure, previous=True))
+        ended = next((ended for ended in self._pod.exits if ended.container == self._container), self._last_exit)
+        quote = await self._read_last_words(ended, previous=True)
         if quote is None:
             return None
-        ended = next((ended for ended in self._pod.exits if ended.container == self._container), self._last_exit)
         return self._quote_exit(replace(quote, is_previous=True), ended)
 
     def has_exited_since(self, timestamp: float) -> bool:
@@ -116,9 +118,20 @@ class QuoteReader:
         return self._pod.get_last_exit(self._container)
 
     def _is_kill(self, ended: ContainerExit | None) -> bool:
-        if self._was_killed:
-            return True
-        return ended is not None and (ended.reason == "OOMKilled" or ended.code in _KILLED_EXIT_CODES)
+        return ended is not None and judge_exit(ended, self._events).was_killed
+
+    async def _read_last_words(self, ended: ContainerExit | None, *, previous: bool) -> LogQuote | None:
+        """Select the quote of a container that has exited. A shell's "Killed" would only repeat a known kill."""
+        was_killed = self._is_kill(ended)
+
+        def select(excerpts: Sequence[Excerpt]) -> LogQuote | None:
+            return select_quote(_drop_kill_notices(excerpts) if was_killed else excerpts)
+
+        def has_failure(excerpts: Sequence[Excerpt]) -> bool:
+            quote = select(excerpts)
+            return quote is not None and quote.kind is not QuoteKind.LINES
+
+        return select(await self._read_excerpts(has_failure, previous=previous))
 
     def _quote_exit(self, quote: LogQuote, ended: ContainerExit | None) -> LogQuote | None:
         """Label the quote of a container that has exited, or return None if a kill only interrupted these lines."""
@@ -202,9 +215,13 @@ class QuoteReader:
         return replace(quote, is_old=0 < quote.timestamp < old_before, failed_at=failed_at)
 
 
-def _has_failure(excerpts: Sequence[Excerpt]) -> bool:
-    quote = select_quote(excerpts)
-    return quote is not None and quote.kind is not QuoteKind.LINES
+def _drop_kill_notices(excerpts: Sequence[Excerpt]) -> list[Excerpt]:
+    kept: list[Excerpt] = []
+    for excerpt in excerpts:
+        texts = tuple(text for text in excerpt.texts if not _KILL_NOTICE_PATTERN.match(text))
+        if texts:
+            kept.append(replace(excerpt, texts=texts))
+    return kept
 
 
 def _has_started(excerpts: Sequence[Excerpt]) -> bool:

@@ -11,7 +11,6 @@ from collections.abc import Awaitable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
-from zktui.core.diagnosis.exits import find_probe_kill
 from zktui.core.diagnosis.facts import Lookup
 from zktui.core.diagnosis.suspects import Suspect
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, Rejection, Success
@@ -72,14 +71,12 @@ class LookupReader:
 
     async def _read_quote(self, member: Member, server: str, events: tuple[ObservedEvent, ...]) -> LogQuote | None:
         pod = member.pod
-        last_exit = pod.get_last_exit(pod.get_log_container(server))
-        was_killed = last_exit is not None and find_probe_kill(last_exit, events) is not None
         reader = QuoteReader(
             self._logs,
             pod,
             server,
             self._clock.timestamp(),
-            was_killed=was_killed,
+            events=events,
             deadline=asyncio.get_running_loop().time() + LOOKUP_TIMEOUT,
             digests=self._digests,
         )

@@ -6,13 +6,16 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import cast
 
+from zktui.core.diagnosis.exits import ExitKind, judge_exit
+from zktui.core.kube.container_status import ContainerStatus, decode_container_status, find_container_status
 from zktui.core.kube.events import ObservedEvent
-from zktui.core.kube.objects import FIELD_MANAGER, Pod
+from zktui.core.kube.objects import FIELD_MANAGER, ContainerExit, Pod
 from zktui.core.kube.unstructured import (
     Unstructured,
     get_bool,
     get_int,
     get_mapping,
+    get_message,
     get_nested,
     get_objects,
     get_strings,
@@ -23,7 +26,7 @@ from zktui.maintenance.state.node_annotations import ANONYMOUS_MANAGERS
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
-from zktui.util.redact import REDACTED, redact_secrets
+from zktui.util.redact import REDACTED, redact_command, redact_secrets
 from zktui.util.text import format_age, join_names, parse_timestamp
 
 MAX_EVENTS = 30
@@ -48,7 +51,7 @@ def describe_pod(
     """Describe a pod. `node` is its node, if that could be read, and `owners` is its chain of controllers."""
     return [
         *_iter_pod_rows(pod, node, owners, now),
-        *_iter_all_container_rows(pod, now),
+        *_iter_all_container_rows(pod, events, now),
         *_iter_volume_rows(pod),
         *_iter_condition_rows(pod, now),
         *_iter_event_rows(events, now),
@@ -126,7 +129,10 @@ def _redact_value(value: object) -> object:
     if not isinstance(value, dict):
         return value
 
-    redacted = {key: _redact_value(item) for key, item in cast("dict[str, object]", value).items()}
+    fields = cast("dict[str, object]", value)
+    if isinstance(fields.get("message"), str):
+        fields = {**fields, "message": get_message(fields)}
+    redacted = {key: _redact_value(item) for key, item in fields.items()}
     if redacted.get("value") and SECRET_NAME_PATTERN.search(get_text(redacted, "name")):
         redacted["value"] = REDACTED
     return redacted
@@ -144,7 +150,7 @@ def _iter_pod_rows(
     if parse_timestamp(get_text(pod, "metadata", "deletionTimestamp")) is not None:
         status.append(Span("  terminating", Tone.WAITING))
     yield build_field("status", *status)
-    if reason := _join_fields(get_mapping(pod, "status"), ("reason", "message"), " "):
+    if reason := _describe_reason(get_mapping(pod, "status")):
         yield build_field("", Span(reason, Tone.WAITING))
 
     topology = ""
@@ -218,27 +224,29 @@ def _iter_node_pod_rows(pods: Sequence[Pod] | str) -> Iterator[PageRow]:
 # -- containers and volumes
 
 
-def _iter_all_container_rows(pod: Unstructured, now: float) -> Iterator[PageRow]:
-    statuses: dict[str, Unstructured] = {}
-    for kind in ("initContainerStatuses", "containerStatuses"):
-        for status in get_objects(pod, "status", kind):
-            statuses[get_text(status, "name")] = status
-
+def _iter_all_container_rows(pod: Unstructured, events: Sequence[ObservedEvent], now: float) -> Iterator[PageRow]:
     for kind, label in (("initContainers", "Init container"), ("containers", "Container")):
         for spec in get_objects(pod, "spec", kind):
             name = get_text(spec, "name")
             yield build_heading(f"{label} {name}")
-            yield from _iter_container_rows(spec, statuses.get(name, {}), now)
+            yield build_field("image", get_text(spec, "image"))
+            yield from _iter_state_rows(find_container_status(pod, name) or {}, events, now)
+            yield from _iter_setting_rows(spec)
 
 
-def _iter_container_rows(spec: Unstructured, status: Unstructured, now: float) -> Iterator[PageRow]:
-    yield build_field("image", get_text(spec, "image"))
-    yield build_field("state", _format_container_state(get_mapping(status, "state"), now))
-    restarts = get_int(status, "restartCount") or 0
-    yield build_field("restarts", Span(str(restarts), Tone.WAITING if restarts else Tone.PLAIN))
-    if last := get_mapping(status, "lastState", "terminated"):
-        yield build_field("last exit", Span(_describe_exit(last, now), Tone.WAITING))
+def _iter_state_rows(document: Unstructured, events: Sequence[ObservedEvent], now: float) -> Iterator[PageRow]:
+    status = decode_container_status(document)
+    if running := get_mapping(document, "state", "running"):
+        yield build_field("state", f"running for {_format_elapsed(get_text(running, 'startedAt'), now)}")
+    else:
+        yield build_field("state", _format_stopped_state(status, events, now))
 
+    yield build_field("restarts", Span(str(status.restarts), Tone.WAITING if status.restarts else Tone.PLAIN))
+    if status.previous_exit is not None:
+        yield build_field("last exit", Span(_describe_exit(status.previous_exit, events, now), Tone.WAITING))
+
+
+def _iter_setting_rows(spec: Unstructured) -> Iterator[PageRow]:
     for kind in ("requests", "limits"):
         quantities = get_mapping(spec, "resources", kind)
         yield build_field(kind, ", ".join(f"{name} {quantities[name]}" for name in sorted(quantities)) or "none")
@@ -247,30 +255,30 @@ def _iter_container_rows(spec: Unstructured, status: Unstructured, now: float) -
             yield build_field(name, _describe_probe(probe))
 
 
-def _format_container_state(state: Unstructured, now: float) -> Span:
-    if running := get_mapping(state, "running"):
-        return Span(f"running for {_format_elapsed(get_text(running, 'startedAt'), now)}")
-    if terminated := get_mapping(state, "terminated"):
-        tone = Tone.DIM if get_int(terminated, "exitCode") == 0 else Tone.BLOCKED
-        return Span(f"exited: {_describe_exit(terminated, now)}", tone)
-    if reason := _join_fields(get_mapping(state, "waiting"), ("reason", "message"), ": "):
+def _format_stopped_state(status: ContainerStatus, events: Sequence[ObservedEvent], now: float) -> Span:
+    if status.terminated is not None:
+        tone = Tone.DIM if status.terminated.code == 0 else Tone.BLOCKED
+        return Span(f"exited: {_describe_exit(status.terminated, events, now)}", tone)
+    if status.wait is not None:
+        reason = ": ".join(filter(None, (status.wait.reason, status.wait.message)))
         return Span(f"waiting: {reason}", Tone.WAITING)
     return Span("not started", Tone.WAITING)
 
 
-def _describe_exit(terminated: Unstructured, now: float) -> str:
-    code = get_int(terminated, "exitCode")
-    ago = _format_ago(get_text(terminated, "finishedAt"), now)
-    reason = get_text(terminated, "reason") or "Terminated"
-    summary = f"{reason}, exit code {code}, {ago}"
-    message = get_text(terminated, "message")
-    return f"{summary}: {message}" if message else summary
+def _describe_exit(ended: ContainerExit, events: Sequence[ObservedEvent], now: float) -> str:
+    verdict = judge_exit(ended, events)
+    ago = f"{format_age(now - ended.finished_at)} ago" if ended.finished_at else "at an unknown time"
+    summary = f"{verdict.summarize()}, {ago}"
+    is_message_in_summary = verdict.kind is ExitKind.START_ERROR
+    if not ended.message or is_message_in_summary:
+        return summary
+    return f"{summary}: {ended.message}"
 
 
 def _describe_probe(probe: Unstructured) -> str:
     """Describe a probe's action and timing."""
     if command := get_strings(probe, "exec", "command"):
-        action = " ".join(command)
+        action = redact_command(" ".join(command))
     elif http := get_mapping(probe, "httpGet"):
         scheme = get_text(http, "scheme") or "HTTP"
         action = f"{scheme} {http.get('port')}{get_text(http, 'path')}"
@@ -318,7 +326,7 @@ def _iter_condition_rows(document: Unstructured, now: float) -> Iterator[PageRow
         # Pressure and disruption conditions are bad when true. Readiness conditions are bad when not true.
         bad_if_true = kind.endswith(("Pressure", "Unavailable")) or kind == "DisruptionTarget"
         healthy = status == ("False" if bad_if_true else "True")
-        reason = "" if healthy else _join_fields(condition, ("reason", "message"), " ")
+        reason = "" if healthy else _describe_reason(condition)
         elapsed = _format_elapsed(get_text(condition, "lastTransitionTime"), now)
         yield build_field(
             kind,
@@ -356,6 +364,10 @@ def _join_fields(document: Unstructured, keys: Iterable[str], separator: str) ->
     """Join the texts of the document's fields, leaving out the missing and empty ones."""
     texts = (get_text(document, key) for key in keys)
     return separator.join(text for text in texts if text)
+
+
+def _describe_reason(status: Unstructured) -> str:
+    return " ".join(filter(None, (get_text(status, "reason"), get_message(status))))
 
 
 def _format_elapsed(time_text: str, now: float) -> str:

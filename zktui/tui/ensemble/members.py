@@ -9,6 +9,7 @@ from textual import on
 from textual.app import ComposeResult
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
+from zktui.core.diagnosis.exits import judge_exit
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.load.history import LoadHistory
@@ -201,7 +202,7 @@ def _iter_problem_details(
     if exits := pod.list_exits(view.timestamp - RECENT_EXIT_SECONDS):
         last = max(exits, key=lambda candidate: (candidate.container == container, candidate.finished_at))
         age = format_age(view.timestamp - last.finished_at)
-        yield _build_detail(f"{last.describe(container)} {age} ago", Tone.WAITING)
+        yield _build_detail(f"{judge_exit(last).describe(container)} {age} ago", Tone.WAITING)
 
     if report.error:
         yield _build_detail(f"✗ {report.error}", Tone.BLOCKED)

@@ -63,7 +63,7 @@ def test_healthy_ensemble_with_old_restarts_has_no_problem_and_needs_no_lookup()
         "startup": row(make_exit(), events=[make_kill("startup")], reason="StartupProbe", detail="137"),
         "signal without Events": row(make_exit(143), reason="Exited", detail="SIGTERM"),
         "error": row(make_exit(14), reason="Exited", detail="14"),
-        "bad command": row(make_exit(128, "StartError", start_error="not found"), reason="StartError", detail="found"),
+        "bad command": row(make_exit(128, "StartError", message="not found"), reason="StartError", detail="found"),
     },
     events=[],
 )

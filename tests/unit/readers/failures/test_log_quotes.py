@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import FakeLogs
 from zktui.core.interfaces import LogBatch
+from zktui.core.kube.events import ObservedEvent
 from zktui.core.kube.objects import ContainerExit, InitContainer, Pod
 from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
@@ -108,25 +109,29 @@ async def test_exception_whose_message_is_before_the_tail_is_no_error():
 
 
 SERVING = "INFO Peer state changed: following - broadcast"
+PROBE_KILL = ObservedEvent(
+    reason="Killing", message="Container zk failed liveness probe", is_warning=False, last_seen=NOW - 15
+)
 
 
 @pytest.mark.parametrize("pod", [EXITED, running_for(2)], ids=["in back-off", "restarted"])
 @pytest.mark.parametrize(
-    ("code", "reason", "was_killed"), [(137, "Error", False), (143, "", False), (1, "OOMKilled", False), (0, "", True)]
+    ("code", "reason", "events"), [(137, "Error", ()), (143, "", ()), (1, "OOMKilled", ()), (0, "", (PROBE_KILL,))]
 )
 @pytest.mark.parametrize(
     ("log", "is_quoted"),
     [
         pytest.param({20: SERVING}, False, id="ordinary lines"),
+        pytest.param({20: f"{SERVING}\nKilled"}, False, id="shell's notice"),
         pytest.param({20: f"{SERVING}\njava.lang.OutOfMemoryError: Java heap space"}, True, id="error"),
         pytest.param({50: NO_PEER}, True, id="current warning"),
         pytest.param({500: NO_PEER}, False, id="old warning"),
     ],
 )
-async def test_killed_server_is_quoted_only_for_a_failure(pod, code, reason, was_killed, log, is_quoted):
+async def test_killed_server_is_quoted_only_for_a_failure(pod, code, reason, events, log, is_quoted):
     logs = ContainerLogs(log if pod is EXITED else {}, log)
     pod = replace(pod, restarts=1, exits=(ContainerExit("zk", code, finished_at=NOW - 10, reason=reason),))
-    quote = await QuoteReader(logs, pod, "zk", NOW, was_killed=was_killed).read_quote(is_electing=False)
+    quote = await QuoteReader(logs, pod, "zk", NOW, events=events).read_quote(is_electing=False)
     assert (quote is not None) is is_quoted
 
 
@@ -155,3 +160,8 @@ async def test_age_counts_up_to_the_start_of_the_problem(pod, age, suffix, now):
     logs = ContainerLogs({age: "ERROR Broken", 100: LOOKING})
     quote = await QuoteReader(logs, pod, "zk", now).read_quote(is_electing=pod.ready)
     assert quote.label == f"last error in its log{suffix}"
+
+
+async def test_killed_notice_is_quoted_if_the_exit_code_hides_the_kill():
+    pod = replace(EXITED, exits=(ContainerExit("zk", 1),))
+    assert (await read_quote(pod, ContainerLogs({20: f"{SERVING}\nKilled"}))).lines == ("Killed",)

@@ -6,9 +6,8 @@ from collections.abc import Iterable
 
 from zktui.clients.kube.codec import structs
 from zktui.core.kube.objects import ContainerExit, ContainerWait
+from zktui.util.redact import redact_message
 from zktui.util.text import parse_timestamp
-
-_START_ERROR_REASONS = ("StartError", "ContainerCannotRun")
 
 
 def decode_start_times(statuses: Iterable[structs.ContainerStatus]) -> tuple[tuple[str, float], ...]:
@@ -24,7 +23,7 @@ def decode_start_times(statuses: Iterable[structs.ContainerStatus]) -> tuple[tup
 
 def decode_waits(statuses: Iterable[structs.ContainerStatus]) -> tuple[ContainerWait, ...]:
     return tuple(
-        ContainerWait(status.name, status.state.waiting.reason, status.state.waiting.message)
+        ContainerWait(status.name, status.state.waiting.reason, redact_message(status.state.waiting.message))
         for status in statuses
         if status.state is not None and status.state.waiting is not None
     )
@@ -51,7 +50,7 @@ def decode_exit(spec: structs.PodSpec, name: str, state: structs.ContainerState 
         started_at=parse_timestamp(terminated.started_at) or 0.0,
         finished_at=parse_timestamp(terminated.finished_at) or 0.0,
         reason=terminated.reason,
-        start_error=terminated.message if terminated.reason in _START_ERROR_REASONS else None,
+        message=redact_message(terminated.message),
         memory_limit=_get_memory_limit(container.resources) or _get_memory_limit(spec.resources),
         probes=tuple(kind for kind, probe in probes.items() if probe is not None),
     )

@@ -119,6 +119,7 @@ async def collect_inventory(
         objects = group.create_task(_list_resources(ensemble, clients.objects))
         nodes = group.create_task(clients.cluster.list_nodes())
         probe_events = group.create_task(clients.objects.list(EVENTS, ensemble.namespace, fields="reason=Unhealthy"))
+        kill_events = group.create_task(_list_kill_events(ensemble, pods, clients.objects))
         controllers = group.create_task(_read_controllers(ensemble, clients.objects))
         polls = group.create_task(_poll_members(ensemble, pods, clients.members))
         config_reply = group.create_task(clients.members.read_config(ensemble, running))
@@ -200,6 +201,7 @@ async def collect_inventory(
         budgets=resources["budgets"],
         nodes=to_lookup(nodes.result(), "nodes"),
         probe_events=to_lookup(probe_events.result(), "events"),
+        kill_events=kill_events.result(),
         synced=synced.result() | synced_again,
         write_check=write_check,
     )
@@ -287,6 +289,12 @@ def _list_peer_hosts(config: EnsembleConfig | None, pod_names: Collection[str]) 
     hosts = (host for server in config.servers for host in (server.host, *server.extra_hosts))
     named = (host for host in hosts if host not in pod_names and not is_ip_address(host))
     return tuple(dict.fromkeys(named))
+
+
+async def _list_kill_events(ensemble: Ensemble, pods: Sequence[Pod], objects: DynamicClient) -> Lookup[Documents]:
+    if not any(pod.list_exits(0.0) for pod in pods):
+        return Lookup((), reason="")
+    return to_lookup(await objects.list(EVENTS, ensemble.namespace, fields="reason=Killing"), "events")
 
 
 async def _list_resources(ensemble: Ensemble, objects: DynamicClient) -> dict[str, Lookup[Documents]]:

@@ -128,6 +128,8 @@ class Inventory(Struct, frozen=True):
     nodes: Lookup[tuple[Node, ...]] = Lookup()
     probe_events: Lookup[Documents] = Lookup()
     """The namespace's Events about failed probes."""
+    kill_events: Lookup[Documents] = Lookup()
+    """The namespace's Events about containers that the kubelet stopped. They are read only if a member has exited."""
     synced: Mapping[str, Lookup[bool]] = {}
     """Whether a `sync` and a read through each member succeeded, by pod name."""
     write_check: Lookup[WriteCheckResult] = Lookup()

@@ -6,11 +6,10 @@ import re
 
 from msgspec import Struct
 
-from zktui.core.kube.events import ObservedEvent, decode_event
+from zktui.core.kube.events import ObservedEvent, decode_event, select_own_events
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.snapshot.dependencies import EVENT_MAX_AGE
 from zktui.operations.checks.inventory.model import Inventory
-from zktui.util.redact import redact_secrets
 from zktui.util.text import format_age
 
 MAX_OUTPUT_LENGTH = 200
@@ -38,6 +37,10 @@ class ProbeFailure(Struct, frozen=True):
         return f"{outcome}: {reason}" if self.output else outcome
 
 
+def list_kill_events(inventory: Inventory, pod: Pod) -> list[ObservedEvent]:
+    return select_own_events(map(decode_event, inventory.kill_events.value or ()), pod.uid)
+
+
 def find_probe_failure(inventory: Inventory, pod: Pod, probe_field: str) -> ProbeFailure | None:
     """Return the probe's latest failure, unless it is old or the container has started or become Ready since."""
     container = inventory.ensemble.get_owner_group(pod).container
@@ -59,4 +62,4 @@ def find_probe_failure(inventory: Inventory, pod: Pod, probe_field: str) -> Prob
 
     output = latest.message.partition(label)[2].partition(":")[2]
     last_line = output.strip().rpartition("\n")[2]
-    return ProbeFailure(redact_secrets(last_line), age)
+    return ProbeFailure(last_line, age)

@@ -2,49 +2,52 @@
 
 from __future__ import annotations
 
-from zktui.core.kube.objects import SIGNAL_BY_EXIT_CODE
-from zktui.core.kube.unstructured import Unstructured, get_int, get_mapping, get_text
+from collections.abc import Sequence
+
+from zktui.core.diagnosis.exits import ExitKind, ExitVerdict, judge_exit, shorten_message
+from zktui.core.kube.container_status import decode_container_status
+from zktui.core.kube.events import ObservedEvent
+from zktui.core.kube.unstructured import Unstructured
 from zktui.operations.checks.model import CheckEvidence, CheckResult
-from zktui.util.text import format_age, format_count, parse_timestamp
+from zktui.util.text import format_age, format_count
 
 RECENT_EXIT_SECONDS = 3600.0
 """An exit causes a warning for this long."""
 RECENT_OOM_SECONDS = 86400.0
 
 
-def evaluate_last_exit(member: str, status: Unstructured, timestamp: float) -> CheckEvidence:
-    restarts = get_int(status, "restartCount") or 0
-    terminated = get_mapping(status, "state", "terminated")
-    last_exit = terminated or get_mapping(status, "lastState", "terminated")
-    waiting = get_text(status, "state", "waiting", "reason")
-    if not last_exit:
+def evaluate_last_exit(
+    member: str, document: Unstructured, timestamp: float, events: Sequence[ObservedEvent] = ()
+) -> CheckEvidence:
+    """Evaluate the document of a container's status. `events` are those of its pod."""
+    status = decode_container_status(document)
+    restarts = format_count(status.restarts, "restart")
+    waiting = status.wait.reason if status.wait is not None else ""
+    ended = status.last_exit
+    if ended is None:
         if waiting not in ("", "ContainerCreating", "PodInitializing"):
             return CheckEvidence(member, CheckResult.FAIL, waiting)
-        if restarts:
-            return CheckEvidence(member, CheckResult.PASS, f"{format_count(restarts, 'restart')}, none recent")
+        if status.restarts:
+            return CheckEvidence(member, CheckResult.PASS, f"{restarts}, none recent")
         return CheckEvidence(member, CheckResult.PASS, "no restarts")
 
-    finished_at = parse_timestamp(get_text(last_exit, "finishedAt"))
-    age = timestamp - finished_at if finished_at is not None else 0.0
-    prefix = f"{format_count(restarts, 'restart')}, last exit" if restarts else "exited"
-    when = f" {format_age(age)} ago" if finished_at is not None else ""
-    message = f"{prefix}{when}: {describe_termination(last_exit)}"
+    verdict = judge_exit(ended, events)
+    age = timestamp - ended.finished_at if ended.finished_at else 0.0
+    prefix = f"{restarts}, last exit" if status.restarts else "exited"
+    when = f" {format_age(age)} ago" if ended.finished_at else ""
+    message = f"{prefix}{when}: {_describe_with_last_words(verdict)}"
 
-    if terminated or waiting == "CrashLoopBackOff":
+    if status.terminated is not None or waiting == "CrashLoopBackOff":
         state = waiting or "not running"
         return CheckEvidence(member, CheckResult.FAIL, f"{state}; {message}")
-    if get_text(last_exit, "reason") == "OOMKilled" and age < RECENT_OOM_SECONDS:
+    if verdict.kind is ExitKind.OUT_OF_MEMORY and age < RECENT_OOM_SECONDS:
         return CheckEvidence(member, CheckResult.FAIL, message)
     return CheckEvidence(member, CheckResult.WARN if age < RECENT_EXIT_SECONDS else CheckResult.PASS, message)
 
 
-def describe_termination(terminated: Unstructured) -> str:
-    """Describe a ContainerStateTerminated briefly, such as `Error, exit code 143 (SIGTERM)`."""
-    code = get_int(terminated, "exitCode")
-    reason = get_text(terminated, "reason") or "exited"
-    description = f"{reason}, exit code {code}"
-    if code in SIGNAL_BY_EXIT_CODE:
-        description += f" ({SIGNAL_BY_EXIT_CODE[code]})"
-    if message_lines := get_text(terminated, "message").strip().splitlines():
-        description += f": {message_lines[-1]}"
-    return description
+def _describe_with_last_words(verdict: ExitVerdict) -> str:
+    """Add the end of the termination message, if the container ended by itself."""
+    lines = verdict.ended.message.strip().splitlines()
+    if verdict.kind is not ExitKind.OWN_EXIT or not lines:
+        return verdict.summarize()
+    return f"{verdict.summarize()}: {shorten_message(lines[-1])}"

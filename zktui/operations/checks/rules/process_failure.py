@@ -19,12 +19,13 @@ from zktui.core.inspection.probes import (
     accepts_serving_argument,
 )
 from zktui.core.inspection.unready_address import find_unready_address, list_needed_routes
+from zktui.core.kube.container_status import find_container_status
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Unstructured, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Unstructured, get_strings, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory, find_server_container
-from zktui.operations.checks.inventory.probe_results import find_probe_failure
+from zktui.operations.checks.inventory.probe_results import find_probe_failure, list_kill_events
 from zktui.operations.checks.inventory.probes import ContainerProbe, find_script_path, list_script_paths, parse_probe
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult, changes_template
 from zktui.operations.checks.rules.discovery import build_publish_commands, list_ready_only_services
@@ -39,6 +40,7 @@ from zktui.operations.checks.rules.fixes import (
     list_patchable_groups,
 )
 from zktui.operations.checks.rules.shutdown import check_linger, check_process_tree
+from zktui.util.redact import redact_command
 from zktui.util.structs import replace
 from zktui.util.text import join_names
 
@@ -101,9 +103,8 @@ def _check_restart_policy(inventory: Inventory) -> Check:
 
 
 def _get_container_status(inventory: Inventory, pod: Pod) -> Unstructured | None:
-    statuses = get_objects(inventory.pod_documents.get(pod.name), "status", "containerStatuses")
     name = inventory.ensemble.get_owner_group(pod).container
-    return next((status for status in statuses if get_text(status, "name") == name), None)
+    return find_container_status(inventory.pod_documents.get(pod.name), name)
 
 
 def _get_probe(inventory: Inventory, pod: Pod, probe_field: str) -> ContainerProbe:
@@ -120,7 +121,7 @@ def _describe_probe(probe: ContainerProbe) -> str:
     if probe.target is ProbeTarget.NOTHING:
         return probe.target
     timing = f"every {probe.period}s, failureThreshold {probe.failure_threshold}"
-    return f"{probe.target}: {probe.command} ({timing})"
+    return f"{probe.target}: {redact_command(probe.command)} ({timing})"
 
 
 def _check_liveness(inventory: Inventory) -> Check:
@@ -300,9 +301,8 @@ def _check_startup(inventory: Inventory) -> Check:
         startup = _get_probe(inventory, pod, "startupProbe")
         liveness = _get_probe(inventory, pod, "livenessProbe")
         if startup.target is not ProbeTarget.NOTHING:
-            return CheckEvidence(
-                pod.name, CheckResult.PASS, f"allows {startup.seconds_until_failure}s to start: {startup.command}"
-            )
+            message = f"allows {startup.seconds_until_failure}s to start: {redact_command(startup.command)}"
+            return CheckEvidence(pod.name, CheckResult.PASS, message)
         if liveness.target is ProbeTarget.NOTHING:
             return CheckEvidence(pod.name, CheckResult.PASS, "not needed: no liveness probe")
 
@@ -414,7 +414,7 @@ def _check_exits(inventory: Inventory) -> Check:
         status = _get_container_status(inventory, pod)
         if status is None:
             return CheckEvidence(pod.name, CheckResult.UNKNOWN, "no container status yet")
-        return evaluate_last_exit(pod.name, status, inventory.timestamp)
+        return evaluate_last_exit(pod.name, status, inventory.timestamp, list_kill_events(inventory, pod))
 
     logs_command = command_hints.format_kubectl("logs", "POD", "--previous", namespace=inventory.ensemble.namespace)
     return Check(

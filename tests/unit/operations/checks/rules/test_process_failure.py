@@ -330,7 +330,7 @@ def make_terminated_state(seconds_ago: float, **fields: Any) -> dict[str, Any]:
         (
             {"restartCount": 2, "lastState": make_terminated_state(300)},
             CheckResult.WARN,
-            ("2 restarts", "5m", "Error", "143", "SIGTERM"),
+            ("2 restarts", "5m", "143", "SIGTERM"),
         ),
         (
             {"restartCount": 1, "lastState": make_terminated_state(7200)},
@@ -340,7 +340,7 @@ def make_terminated_state(seconds_ago: float, **fields: Any) -> dict[str, Any]:
         (
             {"restartCount": 1, "lastState": make_terminated_state(7200, exitCode=137, reason="OOMKilled")},
             CheckResult.FAIL,
-            ("OOMKilled", "137", "SIGKILL"),
+            ("OOMKilled", "137"),
         ),
         (
             {
@@ -402,3 +402,11 @@ def test_shell_that_mentions_main_class_is_not_server() -> None:
     assert (shell.is_server, server.is_server) == (False, True)
     evidence = run_failure_check(make_healthy_inventory(), "tree").evidence
     assert {name: evidence[n].member for n, name in enumerate(POD_NAMES)} == {n: n for n in POD_NAMES}
+
+
+@pytest.mark.parametrize("probe", ["liveness", "readiness", "startup"])
+def test_password_in_the_command_of_a_probe_is_hidden(probe):
+    inventory = make_inventory_with_probe(f"{probe}Probe", make_exec_probe("sh", "-c", "ping-zk --password hunter2"))
+    text = run_failure_check(inventory, probe).evidence[1].text
+    assert "ping-zk" in text
+    assert "hunter2" not in text
