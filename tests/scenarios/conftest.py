@@ -22,7 +22,9 @@ from tests.scenarios.waits import require_kubectl, restore_cluster, wait_for_hea
 from tests.scenarios.znode_client import ZnodeTestClient
 from zktui.demo.cluster import DemoCluster
 
-NOT_ON_EMBEDDED: dict[str, str] = {}
+NOT_ON_EMBEDDED = {
+    "test_outage_is_as_long_as_a_client_saw_it[partitioned]": "its pods have no network namespaces",
+}
 """The scenarios that the embedded cluster cannot run, by name, with the reason."""
 
 

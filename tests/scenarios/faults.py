@@ -26,6 +26,8 @@ USER = "restricted"
 class FaultInjector(ABC):
     """A cluster on which a test can revoke the user's permissions and freeze the members' servers."""
 
+    kubeconfig: Path
+
     @abstractmethod
     async def zktui(self, *arguments: str) -> CommandResult:
         """Run zktui as the user whose permissions `deny` revokes."""
@@ -72,14 +74,14 @@ class DemoFaultInjector(FaultInjector):
     def __init__(self, cluster: DemoCluster, folder: Path) -> None:
         self._cluster = cluster
         self._folder = folder
-        self._kubeconfig = folder / "kubeconfig"
-        cluster.write_kubeconfig(self._kubeconfig)
+        self.kubeconfig = folder / "kubeconfig"
+        cluster.write_kubeconfig(self.kubeconfig)
 
     async def zktui(self, *arguments: str) -> CommandResult:
         environment = {
             "PATH": os.environ["PATH"],
             "HOME": str(self._folder),
-            "KUBECONFIG": str(self._kubeconfig),
+            "KUBECONFIG": str(self.kubeconfig),
             "XDG_STATE_HOME": str(self._folder / "state"),
         }
         process = await asyncio.create_subprocess_exec(

@@ -63,7 +63,7 @@ class IncidentEvidence:
         notes = [self._describe_quiet_logs()] if self.quiet_members else []
         if self.epoch_rise:
             rise = f"the epoch rose by {self.epoch_rise}, from {min(self.epochs)} to {max(self.epochs)}"
-            notes.append(f"The logs of deleted pods are gone. According to the others, {rise}.")
+            notes.append(f"The logs of deleted pods are gone. The remaining ones show that {rise}.")
         if self.unlisted_messages:
             notes.append(f"Only the {MAX_REPEATED} most frequent of the repeated messages are listed.")
         return notes

@@ -10,6 +10,7 @@ from zktui.core.diagnosis.problem import Problem
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.incident.collect import IncidentEvidence
 from zktui.incident.findings import Elections, Findings
+from zktui.incident.lifecycles import ROUNDING_SECONDS
 from zktui.incident.model import ROLE_KINDS, EventKind, IncidentEvent, get_problem_label
 from zktui.incident.quorum_loss import QuorumLoss, StartBasis, get_lost_leader
 from zktui.util.document import Styled, TextStyle
@@ -91,7 +92,7 @@ def _iter_problem_sentences(findings: Findings) -> Iterator[str]:
     """Name the problem with which the main episode began, and then those of the other episodes."""
     if findings.main_episode is None:
         return
-    problems = [event for event in findings.severe if event.kind not in ROLE_KINDS]
+    problems = [event for event in findings.severe if not _is_effect_of_loss(event, findings.losses)]
     related = findings.main_episode.select(problems)
     exits = [event for event in related if event.kind is EventKind.EXITED]
     labels = _list_labels(related)
@@ -112,6 +113,13 @@ def _iter_problem_sentences(findings: Findings) -> Iterator[str]:
 
     if unrelated := [label for label in _list_labels(problems) if label not in labels]:
         yield f"At another time: {summarize_names(unrelated, 2)}."
+
+
+def _is_effect_of_loss(event: IncidentEvent, losses: Sequence[QuorumLoss]) -> bool:
+    """Some readiness probes fail on every member while there is no quorum."""
+    if event.kind != "Unhealthy":
+        return event.kind in ROLE_KINDS
+    return any(loss.started_at - ROUNDING_SECONDS < event.timestamp <= (loss.ended_at or math.inf) for loss in losses)
 
 
 def _list_labels(events: Sequence[IncidentEvent]) -> list[str]:

@@ -66,6 +66,17 @@ def _count_sessions(values: Sequence[str]) -> int:
     return len(set(values)) or 1
 
 
+def _are_forwarding_threads(threads: Sequence[str]) -> bool:
+    """These threads fail whenever the connection to the leader breaks while they forward a request."""
+    return bool(threads) and set(threads) <= {"FollowerRequestProcessor", "ObserverRequestProcessor"}
+
+
+def _describe_thread_failure(threads: Sequence[str]) -> str:
+    if _are_forwarding_threads(threads):
+        return "Could not forward a request to the leader"
+    return "A critical thread failed"
+
+
 def _lost_leader(substring: str) -> LogSignature:
     return LogSignature(EventKind.LEADER_LOST, substring, _fixed_text("Lost connection to the leader"), severe=True)
 
@@ -205,7 +216,11 @@ SIGNATURES = (
         re.compile(r"channel to (\d{1,10})"),
     ),
     LogSignature(
-        EventKind.THREAD_FAILED, "Severe unrecoverable error", _fixed_text("A critical thread failed"), severe=True
+        EventKind.THREAD_FAILED,
+        "Severe unrecoverable error",
+        _describe_thread_failure,
+        re.compile(r"from thread : (\w{1,60})"),
+        severe=lambda threads: not _are_forwarding_threads(threads),
     ),
     LogSignature(EventKind.SERVER_STARTED, "Starting quorum peer", _fixed_text("Server started")),
 )

@@ -19,6 +19,8 @@ MAX_REPETITIONS = 3
 MIN_UNREACHABLE_SECONDS = 60.0
 """Every start and every election logs for a while that a peer cannot be reached."""
 _LOOP_KINDS = (*ROLE_KINDS, *SYNC_KINDS)
+_MINOR_KINDS = (EventKind.DIFF_SYNC, EventKind.THREAD_FAILED, PULL_WARNING_REASON)
+"""These are worth a line only as problems."""
 _NOTABLE_NODE_REASONS = (
     *("NodeNotReady", "NodeHasDiskPressure", "NodeHasInsufficientMemory", "NodeHasInsufficientPID", "Shutdown"),
     *("NodeNotSchedulable", "NodeSchedulable", "ZktuiCordoned", "ZktuiUncordoned", "RemovingNode"),
@@ -42,7 +44,7 @@ def iter_notable(events: Sequence[IncidentEvent], timeline: Sequence[IncidentEve
 def _is_notable(event: IncidentEvent, timeline: Sequence[IncidentEvent]) -> bool:
     if event.is_problem or event.step is not None or event.kind is EventKind.LEADS:
         return True
-    if event.is_planned or event.kind in (EventKind.DIFF_SYNC, PULL_WARNING_REASON):
+    if event.is_planned or event.kind in _MINOR_KINDS:
         return False
     if event.concerns_node:
         return _is_notable_on_node(event, timeline)

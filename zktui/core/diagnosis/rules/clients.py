@@ -80,9 +80,16 @@ def _iter_slowness(facts: Facts) -> Iterator[Problem]:
 
 
 def _iter_slow_disks(facts: Facts) -> Iterator[Problem]:
+    """A thread that is stopped during an fsync makes it look slow, so a member that pauses may have a good disk."""
+    pausing = _map_figures(facts, lambda health: health.pauses)
     for name, figure in _map_figures(facts, lambda health: health.fsync_time).items():
-        next_step = f"check the I/O limits of the volume of {name}, and what else uses that disk."
-        yield _build_problem(SLOW_DISK, name, "has a slow disk", figure=figure, next_step=next_step)
+        if name in pausing:
+            state = "has slow fsyncs while it pauses"
+            next_step = f"check the CPU limit and the memory of {name}, and then the I/O limits of its volume."
+        else:
+            state = "has a slow disk"
+            next_step = f"check the I/O limits of the volume of {name}, and what else uses that disk."
+        yield _build_problem(SLOW_DISK, name, state, figure=figure, next_step=next_step)
 
 
 def _iter_pauses(facts: Facts) -> Iterator[Problem]:

@@ -144,7 +144,7 @@ def _describe_state(member: Member, state: DownState, *, has_cause: bool) -> str
         case DownState.CRASHED | DownState.NOT_RUNNING:
             return f"is down ({pod.status})"
         case _ if has_cause:
-            return "has not rejoined since a restart" if state is DownState.NO_LEADER else "is restarting"
+            return "has no leader after a restart" if state is DownState.NO_LEADER else "is restarting"
         case DownState.STARTING:
             return "is starting"
         case DownState.NO_LEADER:

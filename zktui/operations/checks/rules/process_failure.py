@@ -287,7 +287,7 @@ def _build_serving_probe(inventory: Inventory, group: Ensemble) -> list[str]:
             command = get_strings(container, probe_field, "exec", "command")
             script = inventory.get_inspection(pod.name).get_output(f"probe {path}").value or ""
             runs_script_directly = bool(command) and command[0] == path
-            if runs_script_directly and accepts_serving_argument(script):
+            if runs_script_directly and accepts_serving_argument(script) and not _has_secret(command):
                 return [*(word for word in command if word != SERVING_ARGUMENT), SERVING_ARGUMENT]
     return _build_nc_serving_probe(group.client_port)
 
@@ -387,15 +387,21 @@ def _build_printf_commands(inventory: Inventory, fields: Sequence[str]) -> tuple
     commands: list[str] = []
     for group in list_patchable_groups(inventory):
         for pod in list_group_pods(inventory, group):
+            echo_fields = [field for field in fields if _get_probe(inventory, pod, field).uses_echo]
+            probes = {field: _build_printf_probe(inventory, pod, field) for field in echo_fields}
             probe_patch = {
-                probe_field: {"exec": {"command": _build_printf_probe(inventory, pod, probe_field)}}
-                for probe_field in fields
-                if _get_probe(inventory, pod, probe_field).uses_echo
+                field: {"exec": {"command": argv}} for field, argv in probes.items() if not _has_secret(argv)
             }
             if probe_patch and not _uses_netty(inventory, pod):
                 commands.append(build_template_patch_command(group, _to_pod_spec_patch(group, probe_patch)))
                 break
     return tuple(commands)
+
+
+def _has_secret(argv: Sequence[str]) -> bool:
+    """A patch that repeats such a command would print the secret, or else not work as printed."""
+    command = " ".join(argv)
+    return redact_command(command) != command
 
 
 def _build_printf_probe(inventory: Inventory, pod: Pod, probe_field: str) -> list[str]:

@@ -257,6 +257,13 @@ def test_newline_fix_uses_printf(command: tuple[str, ...], fixed_command: str) -
     assert run_failure_check(inventory, "question").result is CheckResult.PASS
 
 
+def test_newline_fix_does_not_repeat_a_password() -> None:
+    probe = make_exec_probe("sh", "-c", "login-zk --password hunter2; echo ruok | nc ::1 2181")
+    check = run_failure_check(make_inventory_with_probe("livenessProbe", probe), "question")
+    assert check.result is CheckResult.WARN
+    assert "hunter2" not in repr(check)
+
+
 def test_readiness_is_unknown_when_script_is_unreadable() -> None:
     inventory = with_command_result(make_healthy_inventory(), f"probe {PROBE_PATH}", EXEC_DENIED, ("zk-1",))
     check = run_failure_check(inventory, "readiness")
