@@ -122,6 +122,16 @@ def _iter_planned_losses(timeline: Sequence[IncidentEvent], losses: Sequence[Quo
             yield loss
 
 
+def iter_planned_leader_changes(timeline: Sequence[IncidentEvent]) -> Iterator[IncidentEvent]:
+    """Yield the runs' notes of a new leader while they were moving a member. The logs of that time may be gone."""
+    is_moving = False
+    for event in timeline:
+        if event.kind in (JournalKind.EVICT, JournalKind.REJOINED, JournalKind.DONE):
+            is_moving = event.kind is JournalKind.EVICT
+        elif is_moving and event.is_leader_change:
+            yield event
+
+
 def _is_planned(event: IncidentEvent, timeline: Sequence[IncidentEvent], losses: Sequence[QuorumLoss]) -> bool:
     if event.source is EventSource.MAINTENANCE or _is_evicted(event, timeline):
         return True
@@ -131,6 +141,8 @@ def _is_planned(event: IncidentEvent, timeline: Sequence[IncidentEvent], losses:
     periods: list[_Period] = []
     if event.kind in (*ROLE_KINDS, "Unhealthy"):  # Some readiness probes fail on every member during an election.
         periods += [_Period(loss.started_at, loss.started_at + loss.seconds) for loss in losses]
+    if event.kind == "Unhealthy":
+        periods += [_Period(note.timestamp, note.timestamp) for note in iter_planned_leader_changes(timeline)]
     if event.kind in _MOVE_KINDS:
         periods += _iter_moves(event.member, timeline, JournalKind.REJOINED)
     return _lies_within(event, periods)

@@ -8,10 +8,11 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from zktui.core.cache.view import EnsembleView
+from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.incident.episodes import Episode, list_episodes
-from zktui.incident.expected import CLOCK_SLACK
+from zktui.incident.expected import CLOCK_SLACK, iter_planned_leader_changes
 from zktui.incident.lifecycles import ROUNDING_SECONDS
-from zktui.incident.model import LEAVE_KINDS, EventKind, IncidentEvent
+from zktui.incident.model import LEAVE_KINDS, STOP_KINDS, EventKind, IncidentEvent
 from zktui.incident.quorum_loss import (
     SAME_ELECTION_SECONDS,
     QuorumLoss,
@@ -69,6 +70,8 @@ def summarize_timeline(timeline: Sequence[IncidentEvent], view: EnsembleView) ->
             losses.append(replace(loss, basis=StartBasis.AFTER_TROUBLE))
         else:
             losses.append(loss)
+    if losses and not losses[-1].is_end_confirmed and _is_still_electing(losses[-1], timeline, view):
+        losses[-1] = replace(losses[-1], ended_at=None)
 
     outages = [Episode(loss.started_at, loss.ended_at or loss.started_at) for loss in losses]
     episodes = list_episodes(severe, outages)
@@ -88,6 +91,12 @@ def _is_planned(loss: QuorumLoss, timeline: Sequence[IncidentEvent]) -> bool:
     """Return whether the lines with which the loss began belong to a maintenance."""
     starts = (event for event in timeline if event.kind in LEAVE_KINDS)
     return any(event.is_planned and event.timestamp <= loss.noticed_at <= event.until for event in starts)
+
+
+def _is_still_electing(loss: QuorumLoss, timeline: Sequence[IncidentEvent], view: EnsembleView) -> bool:
+    if loss.ended_at is None or view.quorum.health is not QuorumHealth.NO_QUORUM:
+        return False
+    return not any(event.kind in STOP_KINDS and event.timestamp > loss.ended_at for event in timeline)
 
 
 def _follows_trouble(loss: QuorumLoss, severe: Sequence[IncidentEvent]) -> bool:
@@ -140,17 +149,9 @@ def list_journal_elections(timeline: Sequence[IncidentEvent]) -> list[IncidentEv
     logged_times = [change.timestamp for change in list_role_changes(timeline) if change.kind is EventKind.LEADS]
     logged_times += [event.timestamp for event in timeline if event.kind is EventKind.LEADER_LOST]
 
-    elections: list[IncidentEvent] = []
-    is_moving = False
-    for event in timeline:
-        if event.kind in (JournalKind.EVICT, JournalKind.REJOINED, JournalKind.DONE):
-            is_moving = event.kind is JournalKind.EVICT
-        elif is_moving and is_leader_change(event):
-            max_distance = SAME_ELECTION_SECONDS + CLOCK_SLACK
-            if all(abs(event.timestamp - time) > max_distance for time in logged_times):
-                elections.append(event)
-    return elections
-
-
-def is_leader_change(event: IncidentEvent) -> bool:
-    return event.step is not None and event.step.entry.code == "leader-changed"
+    max_distance = SAME_ELECTION_SECONDS + CLOCK_SLACK
+    return [
+        note
+        for note in iter_planned_leader_changes(timeline)
+        if all(abs(note.timestamp - time) > max_distance for time in logged_times)
+    ]

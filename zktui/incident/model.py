@@ -161,6 +161,11 @@ class IncidentEvent(Struct, frozen=True):
         return self.severe and not self.is_planned
 
     @property
+    def is_leader_change(self) -> bool:
+        """Whether it is a run's note that it saw another leader."""
+        return self.step is not None and self.step.entry.code == "leader-changed"
+
+    @property
     def concerns_node(self) -> bool:
         return self.source is EventSource.KUBERNETES and not self.member
 

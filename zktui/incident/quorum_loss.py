@@ -52,6 +52,8 @@ class QuorumLoss(Struct, frozen=True, kw_only=True):
     elected_at: float | None = None
     ended_at: float | None = None
     """When the next leader began to serve, or None if the logs do not show that."""
+    is_end_confirmed: bool = False
+    """False if the logs show only an election, whose winner may still be waiting for its followers."""
 
     @property
     def seconds(self) -> float:
@@ -83,7 +85,12 @@ def find_quorum_losses(
         is_elected = change.kind is EventKind.LEADS
         if term.departures and (is_elected or term.has_lost_quorum):
             serving_at = _get_serving_time(change)
-            yield replace(term.build_loss(), elected_at=change.timestamp, ended_at=serving_at)
+            yield replace(
+                term.build_loss(),
+                elected_at=change.timestamp,
+                ended_at=serving_at,
+                is_end_confirmed=change.effective_at is not None,
+            )
             term = _Term(voters, sync_timeout, began_at=serving_at)
         term.departures.pop(change.member, None)
         if is_elected:
@@ -154,13 +161,17 @@ class _Term:
 
     def build_loss(self) -> QuorumLoss:
         others = [change for change in self.departures.values() if change is not self._step_down]
+        synced = [change for change in others if not change.has_failed]
+        if self._is_too_many(len(synced)):  # The others only failed to join afterwards.
+            others = synced
+
         candidates = [self._step_down] if self._step_down is not None else []
         if others and (self._step_down is None or self._is_too_many(len(others))):
             candidates.append(max(others, key=self._get_start))
         decisive = min(candidates, key=self._get_start)
 
         is_follower_waiting = decisive.kind is EventKind.LEADER_LOST and not decisive.has_failed
-        named_leaders = (change.leader for change in others if not change.has_failed and change.leader is not None)
+        named_leaders = (change.leader for change in synced if change.leader is not None)
         return QuorumLoss(
             started_at=self._get_start(decisive),
             basis=self._find_basis(decisive, others),

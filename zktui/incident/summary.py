@@ -154,7 +154,7 @@ def _describe_quorum(findings: Findings, evidence: IncidentEvidence, format_time
         return "unknown" if evidence.quiet_members or are_elections_missing else "no loss found in the logs"
 
     if loss.ended_at is None:
-        period = f"{format_time(loss.started_at)}, no later election in the logs"
+        period = f"{format_time(loss.started_at)}, no recovery in the logs"
         qualifier = "last"
     else:
         period = _format_period(loss.started_at, loss.ended_at, format_time, describe_length([loss]))
@@ -174,7 +174,7 @@ def _iter_start_notes(losses: Sequence[QuorumLoss], view: EnsembleView) -> Itera
     if StartBasis.UNKNOWN_TIMEOUT in bases:
         yield "It was longer: servers log a silent peer only after syncLimit × tickTime, which could not be read."
     if StartBasis.BEFORE_LOGS in bases:
-        yield "It was longer: the logs of this period begin with a failed attempt to form a quorum."
+        yield "It was longer: its first sign in the logs is a failed attempt to form a quorum."
     if StartBasis.AFTER_TROUBLE in bases:
         yield "It may have been longer: a member was failing before the servers logged the loss."
 

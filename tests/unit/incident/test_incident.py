@@ -11,7 +11,7 @@ import pytest
 from tests.unit.incident.helpers import BASE_TIME, make_line, scan
 from zktui.incident.from_events import convert_kube_events
 from zktui.incident.model import MAX_EVIDENCE_LINES, get_problem_label
-from zktui.incident.signatures import SIGNATURES
+from zktui.incident.signatures import DISCONNECTED_TEXT, SIGNATURES
 from zktui.incident.timeline import build_timeline
 from zktui.logs.timestamps import format_log_stamp
 
@@ -64,7 +64,7 @@ def test_repeated_lines_are_merged_into_one_event() -> None:
         *burst, make_line(200, fsync_template.format(9), "zk-2"), make_line(400, fsync_template.format(2000))
     )
     assert (merged.count, merged.until - merged.timestamp) == (200, 199)
-    assert merged.text.endswith("1.2s")
+    assert "1.2s" in merged.text
     assert len(merged.lines) == MAX_EVIDENCE_LINES
     assert merged.lines[-1] == burst[-1]
     assert (other.member, later.timestamp) == ("zk-2", BASE_TIME + 400)
@@ -120,6 +120,7 @@ def test_scan_time_and_event_size_are_bounded(seed: int) -> None:
     texts = [
         signature.substring + rng.choice(("", " 1", " took ", "0x")) * rng.choice((1, 30_000))
         for signature in SIGNATURES
+        if signature.substring != DISCONNECTED_TEXT  # It is not counted after the exception for the same loss.
     ]
     start = time.thread_time()
     events = scan(*(make_line(n / 100, rng.choice(texts)) for n in range(1000)))

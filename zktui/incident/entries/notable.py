@@ -8,7 +8,8 @@ from collections.abc import Iterator, Sequence
 from zktui.incident.entries.entry import Entry
 from zktui.incident.entries.runs import NODE_STATUS_SECONDS
 from zktui.incident.episodes import EPISODE_GAP
-from zktui.incident.findings import is_leader_change, list_journal_elections
+from zktui.incident.expected import iter_planned_leader_changes
+from zktui.incident.findings import list_journal_elections
 from zktui.incident.from_events import PULL_WARNING_REASON
 from zktui.incident.lifecycles import STOP_SECONDS
 from zktui.incident.model import ROLE_KINDS, SYNC_KINDS, EventKind, IncidentEvent
@@ -30,13 +31,12 @@ _CORDON_REPORTS = {"NodeNotSchedulable": "ZktuiCordoned", "NodeSchedulable": "Zk
 
 
 def iter_notable(events: Sequence[IncidentEvent], timeline: Sequence[IncidentEvent]) -> Iterator[Entry]:
+    planned_changes = list(iter_planned_leader_changes(timeline))
     journal_elections = list_journal_elections(timeline)
     notable: list[IncidentEvent] = []
     for event in events:
-        if is_leader_change(event):
-            if event in journal_elections:
-                notable.append(event)
-        elif _is_notable(event, timeline):
+        is_logged_too = event in planned_changes and event not in journal_elections
+        if not is_logged_too and _is_notable(event, timeline):
             notable.append(event)
     return map(_build_entry, _merge_loops(notable))
 
@@ -53,8 +53,14 @@ def _is_notable(event: IncidentEvent, timeline: Sequence[IncidentEvent]) -> bool
     if event.kind == "Unhealthy":
         return not _follows(event, "Killing", STOP_SECONDS, timeline)
     if event.kind is EventKind.SESSIONS_EXPIRED:
-        return event.count > 1
+        return event.count > 1 or _follows_election(event, timeline)
     return True
+
+
+def _follows_election(event: IncidentEvent, timeline: Sequence[IncidentEvent]) -> bool:
+    """Even a single session that an outage may have cost belongs in its report."""
+    elections = (other for other in timeline if other.kind is EventKind.LEADS and other.severe)
+    return any(0 <= event.timestamp - election.timestamp <= EPISODE_GAP for election in elections)
 
 
 def _is_notable_on_node(event: IncidentEvent, timeline: Sequence[IncidentEvent]) -> bool:

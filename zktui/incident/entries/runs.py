@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 
 from zktui.incident.entries.entry import Entry, RemainingEvents
 from zktui.incident.expected import CLOCK_SLACK
-from zktui.incident.findings import is_leader_change
 from zktui.incident.model import EventKind, EventSource, IncidentEvent
 from zktui.incident.timeline import sort_events
 from zktui.maintenance.model.run import JournalKind
@@ -59,7 +58,7 @@ def _fold_run(
 
 
 def _is_bookkeeping(event: IncidentEvent) -> bool:
-    if event.kind is JournalKind.NOTE and event.step is not None and not is_leader_change(event):
+    if event.kind is JournalKind.NOTE and event.step is not None and not event.is_leader_change:
         return event.step.entry.is_routine or event.step.entry.code in ORDINARY_NOTE_CODES
     return event.kind is JournalKind.DONE
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from pathlib import Path
 
 import pytest
@@ -48,6 +49,31 @@ async def test_timeline_shows_log_lines_under_each_event(
     out, err = capsys.readouterr()
     assert (code, err) == (0, "")
     assert out == snapshot
+
+
+async def print_incident(world, tmp_path, capsys, **flags):
+    assert await run_incident(world.make_session(tmp_path), IncidentRequest(**flags)) == 0
+    return capsys.readouterr().out
+
+
+async def test_only_verbose_and_json_list_every_event(world, tmp_path, capsys):
+    world.logs.history["uid-zk-2"].append(make_log_line(2, 30, "Getting a diff from the leader 0x1"))
+
+    assert "DIFF" not in await print_incident(world, tmp_path, capsys)
+    assert "DIFF" in await print_incident(world, tmp_path, capsys, verbose=True)
+    assert "DIFF" in await print_incident(world, tmp_path, capsys, output="json")
+
+
+@pytest.mark.parametrize("rows", [40, 6])
+async def test_summary_ends_on_the_screen_of_a_terminal(world, tmp_path, capsys, monkeypatch, rows):
+    summary = (await print_incident(world, tmp_path, capsys)).partition("\n\n")[0].splitlines()
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    monkeypatch.setenv("LINES", str(rows))
+
+    printed = (await print_incident(world, tmp_path, capsys)).splitlines()
+    assert printed[0].startswith("Timeline")
+    assert sorted(printed[-len(summary) :]) == sorted(summary)
+    assert summary[0] in printed[-(rows - 1) :]
 
 
 async def test_json_output_lists_events_and_unreadable_logs(

@@ -1,5 +1,7 @@
 """Which problems the members' signals give, and which cause slow requests get."""
 
+import pytest
+
 from tests.tables import for_each, row
 from tests.unit.core.builders import make_config, make_members
 from tests.unit.core.diagnosis.faults import make_world
@@ -77,6 +79,14 @@ def test_figure_of_the_cause_is_kept_apart_from_that_of_the_requests(case, effec
     pauses = Signal(SignalLevel.HIGH, "7 of 17 polls were late, and took up to 0.8s")
     problem, _ = find_client_problems(make_facts({"zk-0": case, "zk-1": {"pauses": pauses}}))
     assert problem.figure == f"{pauses.figure}; {effect}"
+
+
+@pytest.mark.parametrize("is_pausing", [False, True])
+def test_disk_is_not_blamed_for_the_fsyncs_of_a_member_that_pauses(is_pausing):
+    health = {"fsync_time": HIGH, "pauses": HIGH if is_pausing else None}
+    problem, *_ = find_client_problems(make_facts({"zk-0": health}))
+    assert problem.code == "slow-disk"
+    assert ("slow disk" in problem.message) is not is_pausing
 
 
 def test_leader_that_pauses_is_a_problem_of_its_own_while_no_request_is_slow():
