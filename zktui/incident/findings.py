@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -61,12 +62,14 @@ def summarize_timeline(timeline: Sequence[IncidentEvent], view: EnsembleView) ->
     severe = [event for event in timeline if event.is_problem and event.kind is not EventKind.REPEATED]
     repeated = [event for event in timeline if event.kind is EventKind.REPEATED]
 
+    planned_departures = [event for event in timeline if event.is_planned and event.kind in LEAVE_KINDS]
+    troubles = [event for event in severe if event.kind in _TROUBLE_KINDS]
     losses: list[QuorumLoss] = []
     planned_losses: list[QuorumLoss] = []
     for loss in find_quorum_losses(timeline, count_voters(view), get_sync_timeout(view)):
-        if _is_planned(loss, timeline):
+        if any(event.timestamp <= loss.noticed_at <= event.until for event in planned_departures):
             planned_losses.append(loss)
-        elif loss.basis is StartBasis.LOGGED and _follows_trouble(loss, severe):
+        elif loss.basis is StartBasis.LOGGED and _follows_trouble(loss, troubles):
             losses.append(replace(loss, basis=StartBasis.AFTER_TROUBLE))
         else:
             losses.append(loss)
@@ -87,22 +90,16 @@ def summarize_timeline(timeline: Sequence[IncidentEvent], view: EnsembleView) ->
     )
 
 
-def _is_planned(loss: QuorumLoss, timeline: Sequence[IncidentEvent]) -> bool:
-    """Return whether the lines with which the loss began belong to a maintenance."""
-    starts = (event for event in timeline if event.kind in LEAVE_KINDS)
-    return any(event.is_planned and event.timestamp <= loss.noticed_at <= event.until for event in starts)
-
-
 def _is_still_electing(loss: QuorumLoss, timeline: Sequence[IncidentEvent], view: EnsembleView) -> bool:
     if loss.ended_at is None or view.quorum.health is not QuorumHealth.NO_QUORUM:
         return False
     return not any(event.kind in STOP_KINDS and event.timestamp > loss.ended_at for event in timeline)
 
 
-def _follows_trouble(loss: QuorumLoss, severe: Sequence[IncidentEvent]) -> bool:
+def _follows_trouble(loss: QuorumLoss, troubles: Sequence[IncidentEvent]) -> bool:
     """A leader that is killed before its followers give up on it leaves them no timeout to log."""
-    for event in severe:
-        is_leader_problem = event.kind in _TROUBLE_KINDS and loss.leader in (None, event.member)
+    for event in troubles:
+        is_leader_problem = loss.leader in (None, event.member)
         is_earlier = event.timestamp < loss.started_at - ROUNDING_SECONDS
         if is_leader_problem and is_earlier and event.until >= loss.started_at - TROUBLE_SECONDS:
             return True
@@ -135,7 +132,7 @@ def _count_elections(
     def count_unlogged(candidates: Sequence[QuorumLoss]) -> int:
         """Count the elections that only followers have logged, because the winner's pod is gone."""
         ends = [loss.elected_at for loss in candidates if loss.elected_at is not None]
-        return sum(all(abs(end - time) > SAME_ELECTION_SECONDS for time in win_times) for end in ends)
+        return sum(not _is_near(end, win_times, SAME_ELECTION_SECONDS) for end in ends)
 
     at_start = sum(event.count for event in wins if not event.severe)
     planned = sum(event.count for event in wins if event.severe and event.is_planned)
@@ -148,10 +145,13 @@ def list_journal_elections(timeline: Sequence[IncidentEvent]) -> list[IncidentEv
     """Return the changes of leader that a run saw after an eviction, and that are in no log that is left."""
     logged_times = [change.timestamp for change in list_role_changes(timeline) if change.kind is EventKind.LEADS]
     logged_times += [event.timestamp for event in timeline if event.kind is EventKind.LEADER_LOST]
+    logged_times.sort()
 
     max_distance = SAME_ELECTION_SECONDS + CLOCK_SLACK
-    return [
-        note
-        for note in iter_planned_leader_changes(timeline)
-        if all(abs(note.timestamp - time) > max_distance for time in logged_times)
-    ]
+    notes = iter_planned_leader_changes(timeline)
+    return [note for note in notes if not _is_near(note.timestamp, logged_times, max_distance)]
+
+
+def _is_near(time: float, sorted_times: Sequence[float], seconds: float) -> bool:
+    index = bisect_left(sorted_times, time - seconds)
+    return index < len(sorted_times) and sorted_times[index] <= time + seconds

@@ -145,4 +145,5 @@ def _iter_loss_sentences(view: EnsembleView, losses: Sequence[QuorumLoss]) -> It
         is_restored = view.quorum.health is QuorumHealth.QUORUM
         yield "Quorum was lost and is now restored." if is_restored else "Quorum was lost; no recovery found."
     elif losses:
-        yield f"Quorum was lost for {describe_length(losses)}."
+        total = " in total" if len(losses) > 1 else ""
+        yield f"Quorum was lost for {describe_length(losses)}{total}."

@@ -120,7 +120,8 @@ class RoleTracker:
 def has_details(text: str) -> bool:
     """Return whether a line may matter to `read_details`. This runs for every line, so it only looks for substrings."""
     return (
-        "Leader" in text
+        "WithLeader" in text
+        or "connectToLeader" in text
         or "peerEpoch" in text
         or "GOODBYE" in text
         or _READ_TIMEOUT_TEXT in text

@@ -34,9 +34,12 @@ def is_shortened(entries: Sequence[Entry], timeline: Sequence[IncidentEvent]) ->
 
 
 def _iter_estimated_starts(timeline: Sequence[IncidentEvent], view: EnsembleView) -> Iterator[Entry]:
-    """No log has a line for the moment at which a peer falls silent."""
-    for loss in summarize_timeline(timeline, view).losses:
-        if loss.basis is StartBasis.TIMEOUT:
+    """No log has a line for the moment at which a peer falls silent. Only the first of an episode gets one here."""
+    findings = summarize_timeline(timeline, view)
+    estimated = [loss for loss in findings.losses if loss.basis is StartBasis.TIMEOUT]
+    for episode in findings.episodes:
+        loss = next((loss for loss in estimated if episode.start <= loss.started_at <= episode.end), None)
+        if loss is not None:
             leader = get_lost_leader(loss, view) or ""
             text = "The leader stopped answering" if loss.is_leader_silent else "The followers stopped answering"
             yield Entry(timestamp=loss.started_at, member=leader, text=f"{text} (estimated)", is_problem=True)
