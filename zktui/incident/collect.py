@@ -12,7 +12,7 @@ from zktui.core.kube.api_resources import EVENTS
 from zktui.core.kube.events import NODE_EVENTS_NAMESPACE, ObservedEvent, decode_event
 from zktui.core.kube.unstructured import Unstructured
 from zktui.incident.client_addresses import name_clients
-from zktui.incident.expected import mark_expected
+from zktui.incident.expected import has_replaced_pods, mark_expected
 from zktui.incident.from_events import convert_kube_events
 from zktui.incident.from_exits import iter_exits
 from zktui.incident.from_members import MemberFindings, examine_member
@@ -54,8 +54,7 @@ class IncidentEvidence:
     @property
     def epoch_rise(self) -> int:
         """By how much the epoch has risen at least, if the logs of deleted pods are gone. Otherwise 0."""
-        has_new_pods = any(event.kind is EventKind.POD_CREATED for event in self.timeline)
-        return max(self.epochs) - min(self.epochs) if has_new_pods and self.epochs else 0
+        return max(self.epochs) - min(self.epochs) if self.epochs and has_replaced_pods(self.timeline) else 0
 
     @property
     def notes(self) -> list[str]:

@@ -55,6 +55,20 @@ def _mark_normal(event: IncidentEvent) -> IncidentEvent:
     return replace(event, severe=False, role_changes=role_changes)
 
 
+def has_replaced_pods(timeline: Sequence[IncidentEvent]) -> bool:
+    """Return whether a pod was created other than for the start of the ensemble. Pass the marked timeline."""
+    first_elections = (event.timestamp for event in timeline if event.kind is EventKind.LEADS and not event.severe)
+    formed_at = next(first_elections, -math.inf)
+    stopped: set[str] = set()
+    for event in timeline:
+        if event.kind in STOP_KINDS and event.kind is not EventKind.EXITED:
+            stopped.add(event.member)
+        elif event.kind is EventKind.POD_CREATED:
+            if event.member in stopped or event.timestamp > formed_at + JOINING_SECONDS:
+                return True
+    return False
+
+
 def _is_normal_start(event: IncidentEvent, timeline: Sequence[IncidentEvent], view: EnsembleView) -> bool:
     if event.kind is EventKind.LEADER_LOST:
         return _is_retried_join(event, timeline)

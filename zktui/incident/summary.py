@@ -150,8 +150,7 @@ def _describe_quorum(findings: Findings, evidence: IncidentEvidence, format_time
     if loss is None and findings.planned_losses:
         return f"interrupted for {describe_length(findings.planned_losses)}, as planned, to elect a leader"
     if loss is None:
-        are_elections_missing = evidence.epoch_rise > 0 and not findings.elections.at_start
-        return "unknown" if evidence.quiet_members or are_elections_missing else "no loss found in the logs"
+        return "unknown" if evidence.quiet_members or evidence.epoch_rise else "no loss found in the logs"
 
     if loss.ended_at is None:
         period = f"{format_time(loss.started_at)}, no recovery in the logs"

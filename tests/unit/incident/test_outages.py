@@ -206,6 +206,17 @@ async def test_epoch_shows_the_elections_of_deleted_pods(scene):
     assert "no loss found" not in scene.summary
 
 
+async def test_pods_of_a_new_ensemble_have_replaced_none(scene):
+    scene.created_at = BASE_TIME + 1
+    scene.start()
+    scene.log(9, 1, HAS_QUORUM.format(1))
+    lose_leader(scene, 100, LOST)
+    elect(scene, 101)
+
+    await scene.summarize()
+    assert "deleted pods" not in scene.summary
+
+
 @pytest.mark.parametrize("is_volume_empty", [False, True])
 async def test_replaced_pod_without_an_election_is_no_incident(scene, is_volume_empty):
     scene.created_at = BASE_TIME + 100
