@@ -61,11 +61,11 @@ def has_replaced_pods(timeline: Sequence[IncidentEvent]) -> bool:
     formed_at = next(first_elections, -math.inf)
     stopped: set[str] = set()
     for event in timeline:
-        if event.kind in STOP_KINDS and event.kind is not EventKind.EXITED:
+        if event.kind in STOP_KINDS:
             stopped.add(event.member)
-        elif event.kind is EventKind.POD_CREATED:
-            if event.member in stopped or event.timestamp > formed_at + JOINING_SECONDS:
-                return True
+        is_founder = event.member not in stopped and event.timestamp <= formed_at + JOINING_SECONDS
+        if event.kind is EventKind.POD_CREATED and not is_founder:
+            return True
     return False
 
 

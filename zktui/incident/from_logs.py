@@ -195,7 +195,8 @@ class IncidentScanner:
             roles.note_restart()
         elif signature.kind in ROLE_KINDS:
             roles.add_change(signature.kind, text, timestamp)
-        if signature.kind in (*ROLE_KINDS, *_TRANSFER_KINDS) and roles.changes:
+        is_sync_of_join = signature.kind in _TRANSFER_KINDS and roles.is_last(EventKind.FOLLOWS)
+        if signature.kind in ROLE_KINDS or is_sync_of_join:
             occurrences.change_indexes.append(len(roles.changes) - 1)
 
     def _find_event(self, signature: LogSignature, line: LogLine, timestamp: float) -> _Occurrences:

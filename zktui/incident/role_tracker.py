@@ -45,7 +45,7 @@ class RoleTracker:
 
     def is_echo(self, text: str, timestamp: float) -> bool:
         """Return whether a line reports the loss of the leader that the exception before it has reported."""
-        if DISCONNECTED_TEXT not in text or not self._is_last(EventKind.LEADER_LOST):
+        if DISCONNECTED_TEXT not in text or not self.is_last(EventKind.LEADER_LOST):
             return False
         return timestamp - self.changes[-1].timestamp <= SAME_EXIT_SECONDS
 
@@ -80,18 +80,18 @@ class RoleTracker:
         if (match := _EPOCH_PATTERN.search(text)) is not None and (epoch := int(match[match.lastindex or 0], 16)):
             self.epochs.add(epoch)
 
-    def _is_last(self, kind: EventKind) -> bool:
+    def is_last(self, kind: EventKind) -> bool:
         return bool(self.changes) and self.changes[-1].kind is kind
 
     def _is_leader_waiting(self) -> bool:
-        return self._is_last(EventKind.LEADS) and self.changes[-1].effective_at is None
+        return self.is_last(EventKind.LEADS) and self.changes[-1].effective_at is None
 
     def _confirm(self, kind: EventKind, timestamp: float) -> None:
-        if self._is_last(kind) and self.changes[-1].effective_at is None:
+        if self.is_last(kind) and self.changes[-1].effective_at is None:
             self.changes[-1] = replace(self.changes[-1], effective_at=timestamp)
 
     def _explain_lost_leader(self, text: str) -> None:
-        if not self._is_last(EventKind.LEADER_LOST):
+        if not self.is_last(EventKind.LEADER_LOST):
             return
         loss = self.changes.pop()
         if _READ_TIMEOUT_TEXT in text:
@@ -100,7 +100,7 @@ class RoleTracker:
             loss = replace(loss, leader=match[1])
         if _UNSYNCED_PATTERN.search(text):
             loss = replace(loss, has_failed=True)
-            if self._is_last(EventKind.FOLLOWS):
+            if self.is_last(EventKind.FOLLOWS):
                 self.changes[-1] = replace(self.changes[-1], has_failed=True)
         self.changes.append(loss)
 
