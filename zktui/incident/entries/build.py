@@ -41,7 +41,11 @@ def _iter_estimated_starts(timeline: Sequence[IncidentEvent], view: EnsembleView
         loss = next((loss for loss in estimated if episode.start <= loss.started_at <= episode.end), None)
         if loss is not None:
             leader = get_lost_leader(loss, view) or ""
-            text = "The leader stopped answering" if loss.is_leader_silent else "The followers stopped answering"
+            text = (
+                "The leader stopped answering"
+                if loss.is_leader_silent
+                else "The leader no longer heard from its followers"
+            )
             yield Entry(timestamp=loss.started_at, member=leader, text=f"{text} (estimated)", is_problem=True)
 
 
