@@ -14,7 +14,7 @@ from unittest.mock import patch
 from zktui.cli.bootstrap import run_with_session
 from zktui.cli.handlers.check import build_report_json
 from zktui.cli.handlers.select_ensemble import require_ensembles
-from zktui.cli.handlers.status import wait_for_sync
+from zktui.cli.handlers.sync import sync_or_warn
 from zktui.clients.kube.api.dynamic_client import HttpDynamicClient
 from zktui.clients.kube.api.typed_client import HttpKubeClient
 from zktui.clients.kube.rest.transport import Transport
@@ -75,7 +75,7 @@ FAULTS = {
 
 
 async def print_reports(session):
-    await wait_for_sync(session, "")
+    await sync_or_warn(session)
     (view,) = await require_ensembles(session, writes=False)
     reports = {"": build_report_json(await session.inspector.inspect(view.ensemble))}
     for kind, fault in FAULTS.items():

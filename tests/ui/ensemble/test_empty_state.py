@@ -6,7 +6,7 @@ import pytest
 
 from tests.ui.fakes import NOW, FakeWorld
 from tests.ui.helpers import read_screen, wait_until
-from zktui.cli.handlers.status import build_no_ensemble_error
+from zktui.cli.handlers.select_ensemble import build_no_ensemble_error
 from zktui.config.settings import Settings
 from zktui.core.interfaces import ClusterContext, Rejection, Success
 from zktui.core.interfaces.deltas import Reset, SourceKind

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json
 from zktui.cli.handlers.select_ensemble import require_ensembles
-from zktui.cli.handlers.status import wait_for_sync
+from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import JsonValue
 from zktui.operations.checks.document import build_report_document
@@ -38,7 +38,7 @@ async def run_check(
     if writes:
         selected = (*selected, Chapter.SANITY) if selected else tuple(Chapter)
 
-    await wait_for_sync(session, "missing data is reported as unknown")
+    await sync_or_warn(session, "missing data is reported as unknown")
     views = await require_ensembles(session, writes=Chapter.SANITY in selected and not session.settings.read_only)
 
     def on_progress(ensemble: Ensemble, step: str) -> None:

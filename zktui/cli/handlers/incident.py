@@ -7,7 +7,6 @@ import math
 import shutil
 import sys
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
@@ -15,19 +14,18 @@ from msgspec import Struct
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.select_ensemble import select_ensemble
-from zktui.cli.handlers.status import FIRST_POLL_TIMEOUT, is_polled
 from zktui.cli.handlers.status_json import build_problem_document
-from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.cache.view import EnsembleView
 from zktui.core.diagnosis.problem import Problem
 from zktui.core.logs.parser import parse_log_line
 from zktui.core.zookeeper.log_quote import LogQuote
-from zktui.core.zookeeper.types import EnsembleKey
 from zktui.incident.collect import IncidentEvidence, collect_evidence
 from zktui.incident.entries.build import is_shortened, list_entries
 from zktui.incident.model import EventKind, IncidentEvent
 from zktui.incident.summary import build_summary_document
 from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
 from zktui.monitoring.current_problems import measure_problems
+from zktui.readers.waits import wait_for_polls
 from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK, UsageError
 from zktui.util.terminal import display_width
@@ -92,17 +90,8 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
 
 
 async def _wait_for_polled_view(session: Session, view: EnsembleView) -> EnsembleView:
-    await _wait_for_polls(session, view.key)
+    await wait_for_polls(session.store, view.key)
     return session.store.get_view().get_ensemble(view.key) or view
-
-
-async def _wait_for_polls(session: Session, key: EnsembleKey) -> None:
-    def has_reports(view: ClusterView) -> bool:
-        ensemble = view.get_ensemble(key)
-        return ensemble is None or is_polled(ensemble)
-
-    with suppress(TimeoutError):
-        await session.store.wait_for(has_reports, FIRST_POLL_TIMEOUT)
 
 
 def _format_incident(

@@ -16,7 +16,7 @@ from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.cli.handlers.run_follower import RunFollower, format_ending
 from zktui.cli.handlers.select_ensemble import require_ensembles
-from zktui.cli.handlers.status import wait_for_sync
+from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.advice import command_hints
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
@@ -69,7 +69,7 @@ class MaintainRequest(Struct, frozen=True):
 
 async def run_maintain(session: Session, request: MaintainRequest) -> int:
     """Plan, confirm and run a maintenance, and return the exit code. Raises ZktuiError if planning is impossible."""
-    await wait_for_sync(session, "the plan may be incomplete")
+    await sync_or_warn(session, "the plan may be incomplete")
     await require_ensembles(session, writes=True)
     nodes, added = await _select_nodes(session, request)
     plan = await session.maintenance.review(nodes, resolve_options(request, len(nodes)))

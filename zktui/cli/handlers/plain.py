@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 from zktui.cli.handlers.console import handle_interrupts, read_line
 from zktui.cli.handlers.output import echo
-from zktui.cli.handlers.status import wait_for_fresh_view, wait_for_sync
 from zktui.cli.handlers.status_text import format_quorum
+from zktui.cli.handlers.sync import sync_or_warn
 from zktui.config.settings import READ_ONLY_REASON_VARIABLE
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
@@ -25,6 +25,7 @@ from zktui.monitoring.activity import READ_TIMEOUT
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.monitoring.other_runs import RunScanner
 from zktui.readers.health.monitor import HealthMonitor
+from zktui.readers.waits import wait_for_fresh_view
 from zktui.session import Session
 from zktui.util.errors import EXIT_INTERRUPTED, EXIT_OK
 from zktui.util.structs import replace
@@ -131,10 +132,10 @@ class PlainShell:
         session = self._session
         mode = ", read-only" if session.settings.read_only else ""
         echo(sanitize(f"Context {session.context.name}{mode}."))
-        await wait_for_sync(session, "missing data is shown as unknown")
+        await sync_or_warn(session, "missing data is shown as unknown")
         await self._lookups.read(session.store.get_view())
         await self._scan_if_due()
-        await wait_for_fresh_view(session)
+        await wait_for_fresh_view(session.store, session.clock)
         self._print_changes(prefix="")
         echo(USAGE_HINT)
 

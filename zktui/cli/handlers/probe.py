@@ -10,7 +10,7 @@ from msgspec import Struct
 from zktui.cli.handlers.console import handle_interrupts
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table
 from zktui.cli.handlers.select_ensemble import require_ensembles
-from zktui.cli.handlers.status import wait_for_sync
+from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.interfaces import ClientProbe, ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.probe_gaps import describe_unmeasured, list_open_gaps
@@ -46,7 +46,7 @@ async def run_probe(session: Session, request: ProbeRequest) -> int:
     if session.make_probe is None:
         raise ZktuiError("The probe is not available without a cluster connection.")
 
-    await wait_for_sync(session, "probing the members found so far", lambda view: view.is_loaded)
+    await sync_or_warn(session, "probing the members found so far", lambda view: view.is_loaded)
     await require_ensembles(session, writes=request.writes)
     summary = await _ProbeRunner(session, session.make_probe(request.writes), request).run()
     _print_summary(summary, request)

@@ -12,8 +12,7 @@ from msgspec import Struct
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo, warn
-from zktui.cli.handlers.select_ensemble import find_ensembles, select_ensemble
-from zktui.cli.handlers.status import build_no_ensemble_error
+from zktui.cli.handlers.select_ensemble import build_no_ensemble_error, find_ensembles, select_ensemble
 from zktui.core.advice import command_hints
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import NoResponse, Rejection, Success

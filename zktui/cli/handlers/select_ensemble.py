@@ -5,13 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
+from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.advice import command_hints
-from zktui.core.cache.view import ClusterView, EnsembleView
+from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
+from zktui.core.discovery.detect import runs_keeper
+from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces.deltas import SourceKind
+from zktui.readers.other_namespaces import MAX_LISTED, find_other_ensembles
 from zktui.session import Session
-from zktui.util.errors import NoEnsembleError, UsageError
-from zktui.util.text import join_names, sanitize
+from zktui.util.errors import ConnectionFailedError, NoEnsembleError, NotPermittedError, UsageError, ZktuiError
+from zktui.util.text import join_names, sanitize, summarize_names
 
 if TYPE_CHECKING:
     from zktui.maintenance.model.run import UnfinishedRun
@@ -29,7 +32,7 @@ async def find_ensembles(session: Session) -> tuple[EnsembleView, ...]:
         is_found = any(e.ensemble.is_statefulset for e in view.ensembles) and not settings.all_namespaces
         return view.is_loaded and (is_found or SourceKind.OTHER_PODS in view.sources)
 
-    await wait_for_sync(session, "using the data received so far", is_complete)
+    await sync_or_warn(session, "using the data received so far", is_complete)
     selected = session.store.rebuild_view().ensembles
     named = tuple(view for view in selected if settings.statefulset in ("", *view.ensemble.names))
 
@@ -82,7 +85,7 @@ async def require_ensembles(session: Session, *, writes: bool) -> tuple[Ensemble
     """
     may_be_ambiguous = writes and session.settings.all_namespaces and session.settings.ensemble is not None
     if may_be_ambiguous:
-        await wait_for_sync(session)  # only the servers know whether two namesakes are one ensemble
+        await sync_or_warn(session)  # only the servers know whether two namesakes are one ensemble
     views = session.store.rebuild_view().ensembles
     if not views:
         raise await build_no_ensemble_error(session)
@@ -144,6 +147,45 @@ def is_selected(session: Session, found: Sequence[EnsembleView], namespace: str,
     """Return whether -n and --ensemble select a recorded ensemble, which may be gone, or be `found` by another name."""
     is_found = any((view.ensemble.namespace, view.ensemble.name) == (namespace, name) for view in found)
     return is_found or session.settings.selects_ensemble(namespace, name)
+
+
+async def build_no_ensemble_error(session: Session) -> ZktuiError:
+    """Return the error that explains why no ensemble was found: no permission, no response, or no ZooKeeper."""
+    context = session.context.name
+    for freshness in session.store.get_view().sources.values():
+        if freshness.state is SourceState.DENIED:
+            return NotPermittedError(
+                f"{sanitize(freshness.error)}.", "Ask for a role with this permission, or try another --namespace."
+            )
+        if freshness.state is SourceState.STALE and freshness.last_seen_at == float("-inf"):
+            hint = f"Nothing was changed. Check context {context}, or choose another with --context."
+            return ConnectionFailedError(f"Cannot list objects from the API server: {sanitize(freshness.error)}.", hint)
+
+    settings = session.settings
+    is_everywhere = settings.all_namespaces and not settings.namespace
+    scope = "any namespace" if is_everywhere else f"namespace {session.context.namespace}"
+    name = settings.ensemble or settings.statefulset
+    named = f' named "{name}"' if name else ""
+    command = command_hints.format_zktui("status", "--explain")
+    hint = f"Try --namespace or --all-namespaces. To see why a workload was not detected, run {command}"
+    message = f"No ZooKeeper ensemble{named} was found in {scope} of context {context}."
+    return NoEnsembleError(message, describe_keepers(session) or await _describe_other_ensembles(session) or hint)
+
+
+async def _describe_other_ensembles(session: Session) -> str | None:
+    if session.settings.all_namespaces:
+        return None
+    keys = await find_other_ensembles(session.cluster, session.context.namespace)
+    if not keys:
+        return None
+    names = summarize_names((f"{key.namespace}/{key.name}" for key in keys), MAX_LISTED)
+    return sanitize(f"Other namespaces have {names}. Use --namespace, or --all-namespaces.")
+
+
+def describe_keepers(session: Session) -> str:
+    others = (sts for sts in session.store.list_statefulsets() if detect_ensemble(sts) is None)
+    names = sorted(f"{sts.namespace}/{sts.name}" for sts in others if runs_keeper(sts.template))
+    return sanitize(f"ClickHouse Keeper is not supported: {summarize_names(names)}.") if names else ""
 
 
 def build_ambiguity_error(names: str) -> UsageError:

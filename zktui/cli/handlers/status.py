@@ -3,39 +3,42 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from zktui.cli.handlers.output import echo, echo_json, warn
+from zktui.cli.handlers.select_ensemble import build_no_ensemble_error, describe_keepers
 from zktui.cli.handlers.status_json import build_status_document
 from zktui.cli.handlers.status_text import format_status
-from zktui.core.advice import command_hints
+from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
-from zktui.core.discovery.detect import runs_keeper
-from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import Success
-from zktui.core.interfaces.deltas import SourceKind
-from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive, resolve_voter_view
+from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.monitoring.activity import Leases, read_activity, read_leases
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.monitoring.quick_health import read_quick_health
 from zktui.readers.load.client_count import recount_clients
-from zktui.readers.other_namespaces import MAX_LISTED, find_other_ensembles
+from zktui.readers.waits import (
+    FIRST_POLL_TIMEOUT,
+    LIST_TIMEOUT,
+    STALL_THRESHOLD,
+    find_responding_uids,
+    has_responded,
+    has_transport_error,
+    is_synced,
+    wait_for_fresh_view,
+)
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
     EXIT_FORBIDDEN,
     EXIT_OK,
-    ConnectionFailedError,
-    NoEnsembleError,
-    NotPermittedError,
-    ZktuiError,
 )
 from zktui.util.structs import replace
-from zktui.util.text import join_names, sanitize, summarize_names
+from zktui.util.text import join_names, sanitize
 
 if TYPE_CHECKING:
     from zktui.cli.handlers.status_explain import DetectionReport
@@ -43,17 +46,9 @@ if TYPE_CHECKING:
 
     JsonObject = dict[str, JsonValue]
 
-FIRST_POLL_TIMEOUT = 10.0
-"""Seconds to wait for the first response of every member."""
-LIST_TIMEOUT = 30.0
-"""Seconds to wait for the API server's lists. An overloaded server asks its clients to retry later."""
 
 LEADER_TIMEOUT = 3.0
 """Extra seconds to wait while there are followers but no leader (an election, or a leader that serves no clients)."""
-REFRESH_TIMEOUT = 5.0
-"""Extra seconds to wait for fresh reports. On a slow connection, reports expire while the membership is read."""
-STALL_THRESHOLD = 1.5
-"""Seconds after which a request that did not reach its member counts as timed out."""
 TLS_ATTEMPTS = 3
 """The number of timeouts allowed for a member that may be slow over TLS, before it is reported as unresponsive."""
 
@@ -67,7 +62,7 @@ async def run_status(session: Session, output: str = "text", *, explain: bool = 
     try:
         responded = await _wait_for_members(session)
         explanation = await _read_explanation(session) if explain else None
-        view = await _recount_clients(session, await wait_for_fresh_view(session, responded))
+        view = await _recount_clients(session, await wait_for_fresh_view(session.store, session.clock, responded))
         leases: Leases = await lease_read if view.ensembles else {}
     finally:
         lease_read.cancel()
@@ -80,7 +75,7 @@ async def run_status(session: Session, output: str = "text", *, explain: bool = 
 
     denied = await _list_permission_errors(session, view)
     _print_status(view, diagnosis, session, output, explanation)
-    if explanation is None and (keepers := _describe_keepers(session)):
+    if explanation is None and (keepers := describe_keepers(session)):
         warn(keepers)
     return _report_failed_reads(view, denied)
 
@@ -90,10 +85,10 @@ async def _wait_for_members(session: Session) -> set[str]:
     responded: set[str] = set()
 
     def is_ready(view: ClusterView) -> bool:
-        responded.update(_find_responding_uids(view))
+        responded.update(find_responding_uids(view))
         return is_synced(view)
 
-    await wait_for_sync(session, "missing data is shown as unknown", is_ready)
+    await sync_or_warn(session, "missing data is shown as unknown", is_ready)
     await _retry_slow_members(session)
     with suppress(TimeoutError):
         await session.store.wait_for(_is_leader_settled, LEADER_TIMEOUT)
@@ -177,7 +172,7 @@ async def _retry_slow_members(session: Session) -> None:
 
 def _may_be_slow_tls(member: Member, ensemble: EnsembleView) -> bool:
     """Return whether the member timed out, and no answer from its ensemble has ruled out TLS."""
-    has_timed_out = not _has_responded(member) and member.report.duration >= STALL_THRESHOLD
+    has_timed_out = not has_responded(member) and member.report.duration >= STALL_THRESHOLD
     if not has_timed_out or not member.pod.ready:
         return False
     reports = [other.report for other in ensemble.members]
@@ -203,80 +198,12 @@ def _print_status(
 
 async def _find_permission_error(session: Session, ensemble_view: EnsembleView) -> str:
     """Return the server's error if members are unreachable because the user may not port-forward, otherwise ""."""
-    errors = [member.report.error for member in ensemble_view.members if _has_transport_error(member)]
+    errors = [member.report.error for member in ensemble_view.members if has_transport_error(member)]
     if not errors:
         return ""
     namespace = ensemble_view.ensemble.namespace
     replies = [await session.cluster.check_access(verb, "pods", namespace, "portforward") for verb in ("get", "create")]
     return errors[0] if any(isinstance(reply, Success) and not reply.value for reply in replies) else ""
-
-
-def _has_transport_error(member: Member) -> bool:
-    """Return whether the request failed before it reached the member, for a reason outside the member."""
-    return member.report.mode is ServerMode.UNKNOWN and bool(member.report.error)
-
-
-def _has_stalled(member: Member) -> bool:
-    return _has_transport_error(member) and member.report.duration >= STALL_THRESHOLD
-
-
-def _has_responded(member: Member) -> bool:
-    return member.report.mode not in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
-
-
-def _iter_members(ensembles: Iterable[EnsembleView]) -> Iterator[Member]:
-    for ensemble in ensembles:
-        yield from ensemble.members
-
-
-async def wait_for_sync(
-    session: Session, consequence: str = "", is_ready: Callable[[ClusterView], bool] | None = None
-) -> None:
-    """Wait until the view satisfies `is_ready` (by default `is_synced`). On a timeout, warn with `consequence`."""
-    try:
-        await session.store.wait_for(lambda view: view.is_settled(session.clock.now()), LIST_TIMEOUT)
-        await session.store.wait_for(is_ready or is_synced, FIRST_POLL_TIMEOUT)
-    except TimeoutError:
-        suffix = f"; {consequence}" if consequence else ""
-        warn(f"Some requests timed out{suffix}.")
-
-
-async def wait_for_fresh_view(session: Session, responded: Iterable[str] = ()) -> ClusterView:
-    """Return a view with a fresh report from every member that has responded, or the current view on a timeout.
-
-    `responded` holds the UIDs of pods that responded earlier and may be briefly unreachable.
-    """
-    expected = set(responded)
-
-    def is_refreshed(view: ClusterView) -> bool:
-        expected.update(_find_responding_uids(view))
-        if not view.is_settled(session.clock.now()):
-            return False
-        if not expected:  # one stall may have hit all the first requests, whereas a rejection is immediate
-            return not any(_has_stalled(member) for member in _iter_members(view.ensembles))
-        if not is_synced(view):
-            return False
-        members = _iter_members(view.polled_ensembles)
-        return all(is_conclusive(member.report, view.at) for member in members if member.pod.uid in expected)
-
-    with suppress(TimeoutError):  # a list may have succeeded while its watch was told to retry later
-        await session.store.wait_for(lambda view: view.is_settled(session.clock.now()), LIST_TIMEOUT)
-    session.store.rebuild_view()  # the cached view computes ages as of its last change
-    try:
-        return await session.store.wait_for(is_refreshed, REFRESH_TIMEOUT)
-    except TimeoutError:
-        return session.store.rebuild_view()
-
-
-def _find_responding_uids(view: ClusterView) -> set[str]:
-    return {member.pod.uid for member in _iter_members(view.polled_ensembles) if _has_responded(member)}
-
-
-def is_synced(view: ClusterView) -> bool:
-    """Return whether every source has reported, and every running member has been polled once."""
-    if not view.is_loaded or SourceKind.OTHER_PODS not in view.sources or view.unresolved_groups:
-        return False
-    return all(is_polled(ensemble) for ensemble in view.polled_ensembles)
 
 
 def _is_leader_settled(view: ClusterView) -> bool:
@@ -288,59 +215,3 @@ def _is_leader_settled(view: ClusterView) -> bool:
         if ServerMode.FOLLOWER in roles and ServerMode.LOOKING in roles:
             return False
     return True
-
-
-def is_polled(ensemble: EnsembleView) -> bool:
-    running = [member for member in ensemble.members if member.pod.phase == "Running" and not member.pod.is_terminating]
-    if any(member.report.mode is ServerMode.UNKNOWN and not member.report.error for member in running):
-        return False
-    is_late = any(map(_has_stalled, running))  # such a member may still report that its owner group is part of another
-    if not is_late and all(_has_transport_error(member) for member in running):
-        return True  # the configuration cannot be read either
-
-    if ensemble.config is None and not ensemble.config_error:
-        return False
-    config = ensemble.config
-    serving = (member for member in running if member.role.is_serving)  # members that are down are not waited for
-    if ensemble.config_pending:  # one owner group's servers have not reported yet, although others have
-        return not is_late and not any(serving)
-    return config is None or not any(resolve_voter_view(member, config).pending for member in serving)
-
-
-async def build_no_ensemble_error(session: Session) -> ZktuiError:
-    """Return the error that explains why no ensemble was found: no permission, no response, or no ZooKeeper."""
-    context = session.context.name
-    for freshness in session.store.get_view().sources.values():
-        if freshness.state is SourceState.DENIED:
-            return NotPermittedError(
-                f"{sanitize(freshness.error)}.", "Ask for a role with this permission, or try another --namespace."
-            )
-        if freshness.state is SourceState.STALE and freshness.last_seen_at == float("-inf"):
-            hint = f"Nothing was changed. Check context {context}, or choose another with --context."
-            return ConnectionFailedError(f"Cannot list objects from the API server: {sanitize(freshness.error)}.", hint)
-
-    settings = session.settings
-    is_everywhere = settings.all_namespaces and not settings.namespace
-    scope = "any namespace" if is_everywhere else f"namespace {session.context.namespace}"
-    name = settings.ensemble or settings.statefulset
-    named = f' named "{name}"' if name else ""
-    command = command_hints.format_zktui("status", "--explain")
-    hint = f"Try --namespace or --all-namespaces. To see why a workload was not detected, run {command}"
-    message = f"No ZooKeeper ensemble{named} was found in {scope} of context {context}."
-    return NoEnsembleError(message, _describe_keepers(session) or await _describe_other_ensembles(session) or hint)
-
-
-async def _describe_other_ensembles(session: Session) -> str | None:
-    if session.settings.all_namespaces:
-        return None
-    keys = await find_other_ensembles(session.cluster, session.context.namespace)
-    if not keys:
-        return None
-    names = summarize_names((f"{key.namespace}/{key.name}" for key in keys), MAX_LISTED)
-    return sanitize(f"Other namespaces have {names}. Use --namespace, or --all-namespaces.")
-
-
-def _describe_keepers(session: Session) -> str:
-    others = (sts for sts in session.store.list_statefulsets() if detect_ensemble(sts) is None)
-    names = sorted(f"{sts.namespace}/{sts.name}" for sts in others if runs_keeper(sts.template))
-    return sanitize(f"ClickHouse Keeper is not supported: {summarize_names(names)}.") if names else ""

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from zktui.cli.handlers.status import wait_for_sync
+from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.facts import Activity, Facts
 from zktui.core.diagnosis.problem import Problem
@@ -106,4 +106,4 @@ async def _find_held_rollouts(session: Session, view: ClusterView) -> Mapping[En
 
 async def wait_for_ensembles(session: Session) -> None:
     """Wait until the ensembles are known. Finding none is not an error, because a run can outlive its ensemble."""
-    await wait_for_sync(session)
+    await sync_or_warn(session)

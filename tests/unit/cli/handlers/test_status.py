@@ -14,13 +14,14 @@ from msgspec.structs import replace
 from tests.ui.fakes import FakeWorld
 from tests.unit.cli.handlers.status_helpers import capture_status
 from tests.unit.core.builders import make_config, make_statefulset
-from zktui.cli.handlers.status import is_synced, run_status
+from zktui.cli.handlers.status import run_status
 from zktui.core.cache.view import ClusterView
 from zktui.core.interfaces import Reply, Success
 from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, Reset, SourceKind, WatchedObject
 from zktui.core.kube.overrides import parse_override_annotations
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import MemberReport, Server, ServerMode, VoterView
+from zktui.readers.waits import is_synced
 
 
 class RestrictedWorld(FakeWorld):
@@ -185,7 +186,7 @@ async def test_status_waits_out_temporary_stall(tmp_path, follower_mode, duratio
 
 
 async def test_quorum_is_unknown_when_reports_stay_expired(tmp_path, capsys, monkeypatch) -> None:
-    monkeypatch.setattr("zktui.cli.handlers.status.REFRESH_TIMEOUT", 0.01)
+    monkeypatch.setattr("zktui.readers.waits.REFRESH_TIMEOUT", 0.01)
     world = FakeWorld()
     world.set_ensemble()
     world.clock.advance(2.5)

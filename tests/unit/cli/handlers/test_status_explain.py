@@ -63,7 +63,7 @@ async def test_explain_document_only_adds_workloads(tmp_path: Path, capsys: pyte
 async def test_explain_gives_reasons_when_no_ensemble_is_found(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("zktui.cli.handlers.status.FIRST_POLL_TIMEOUT", 0.05)
+    monkeypatch.setattr("zktui.readers.waits.FIRST_POLL_TIMEOUT", 0.05)
     world = FakeWorld()
     for kind in (SourceKind.NODES, SourceKind.PODS, SourceKind.STATEFULSETS, SourceKind.BUDGETS):
         world.store.apply((Reset(kind, (), world.clock.now()),))

@@ -59,7 +59,7 @@ async def test_three_standalone_servers_are_reported_as_separate(tmp_path: Path,
 async def test_unknown_is_not_counted_as_down(
     tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch, modes: tuple[ServerMode, ...], headline: str
 ) -> None:
-    monkeypatch.setattr("zktui.cli.handlers.status.REFRESH_TIMEOUT", 0.01)
+    monkeypatch.setattr("zktui.readers.waits.REFRESH_TIMEOUT", 0.01)
     world = FakeWorld()
     world.set_ensemble()
     now, members = world.clock.now(), world.store.get_view().ensembles[0].members
@@ -109,7 +109,9 @@ class TimedOutWorld(FakeWorld):
     "read", [SourceKind.PODS, SourceKind.NODES, SourceKind.BUDGETS, "config", "0", "1", "01", "02", "012"]
 )
 async def test_read_that_times_out_is_unknown(tmp_path, capsys, monkeypatch, read):
-    for limit in ("REFRESH_TIMEOUT", "FIRST_POLL_TIMEOUT", "LEADER_TIMEOUT"):
+    for limit in ("REFRESH_TIMEOUT", "FIRST_POLL_TIMEOUT"):
+        monkeypatch.setattr(f"zktui.readers.waits.{limit}", 0.01)
+    for limit in ("FIRST_POLL_TIMEOUT", "LEADER_TIMEOUT"):
         monkeypatch.setattr(f"zktui.cli.handlers.status.{limit}", 0.01)
     monkeypatch.setattr("zktui.readers.failures.lookups.LOOKUP_TIMEOUT", 0.01)
     world = TimedOutWorld()
