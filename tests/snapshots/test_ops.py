@@ -202,7 +202,7 @@ async def show(pilot, title, preview):
     await wait_for_paint(pilot)
     app, operation = get_app(pilot), FakeOperation()
     operation.title, operation.preview = title, preview
-    app.push_screen(OperationScreen(app.session, app.painter, app.operation_runner, operation))
+    app.push_screen(OperationScreen(app.session, app.painter, app.diagnosis, app.operation_runner, operation))
     await wait_until(pilot, lambda: operation.prepare_count == 1)
     await pilot.pause()
     return operation

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+from zktui.core.diagnosis.facts import NamespacedName
 from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.util.document import (
     BULLET,
@@ -192,3 +193,5 @@ class ProgressEvent(Struct, frozen=True):
     text: str
     member: str = ""
     kind: ProgressKind = ProgressKind.STEP
+    restarting: NamespacedName | None = None
+    """The member that a rollout has released for deletion, and has not yet seen rejoin."""

@@ -24,6 +24,7 @@ from zktui.config.settings import Settings
 from zktui.core.cache.view import ClusterView
 from zktui.core.interfaces import FaultInjector
 from zktui.maintenance.model.run import CommandKind, RunCommand
+from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.session import Session
 from zktui.tui.ensemble.alarm import QuorumAlarm
 from zktui.tui.ensemble.top_line import TopLine
@@ -92,6 +93,7 @@ class ZktuiApp(OrderedKeysApp):
         self._report_crash = report_crash
 
         self.painter = Painter(session.store, lambda: self._catch_errors("evaluate the newest view"))
+        self.diagnosis = LiveDiagnosis(session, lambda: self._catch_errors("measure the load"))
         self.short_names = ShortNames()
         """See `get_short_names`."""
         self.context_name = session.context.name
@@ -144,7 +146,7 @@ class ZktuiApp(OrderedKeysApp):
             event.widget.cursor_blink = False
 
     def get_default_screen(self) -> Screen[object]:
-        self._main = MainScreen(self.session, self.painter, self.operation_runner, self._fault_injector)
+        self._main = MainScreen(self.session, self.painter, self.diagnosis, self.operation_runner, self._fault_injector)
         self.painter.subscribe(self._update_alarm)
         return cast("Screen[object]", self._main)
 
@@ -385,6 +387,7 @@ class ZktuiApp(OrderedKeysApp):
     def _notify_operation_ended(self, run: OperationRun) -> None:
         from zktui.tui.operations.operation_screen import OperationScreen  # noqa: PLC0415  # see action_help
 
+        self.diagnosis.run_scanner.request_scan()  # A rollout that was stopped is now paused.
         # The operation's own screen already shows the result.
         if run.result is not None and self.is_running and not isinstance(self.screen, OperationScreen):
             severity = "information" if run.result.succeeded else "warning"

@@ -12,13 +12,14 @@ from zktui.core.diagnosis.facts import Activity, Maintenance
 from zktui.core.interfaces.deltas import ConfigUpdate, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleConfig, Server, VoterView
+from zktui.monitoring.first_seen import DISCOVERY_SECONDS, FirstSeenTracker
+from zktui.monitoring.run_activity import RunActivity
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.ensemble.alerts import API_SOURCES, MINOR_ALERT_DELAY, DatedAlert, RunActivity, date_alerts, iter_alerts
+from zktui.tui.ensemble.alerts import API_SOURCES, MINOR_ALERT_DELAY, DatedAlert, date_alerts, iter_alerts
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.ensemble.health_bar import HealthLine
 from zktui.tui.ensemble.picker import EnsemblesScreen
-from zktui.tui.support.first_seen import DISCOVERY_SECONDS, FirstSeenTracker
 
 pytestmark = pytest.mark.usefixtures("utc_timezone")
 
@@ -169,7 +170,7 @@ async def test_each_other_ensemble_without_quorum_has_one_alert(world: FakeWorld
     others = [add_ensemble(world), add_ensemble(world, "zoon", "data")]
     world.poll(FOLLOWER, LEADER, FOLLOWER, *[UNREACHABLE] * 6)
     view = world.store.get_view()
-    alerts = iter_alerts(view, view.get_ensemble(world.key), RunActivity())
+    alerts = iter_alerts(view, view.get_ensemble(world.key), RunActivity(), diagnose_all(view))
     assert sorted(alert.subjects for alert in alerts) == sorted((key,) for key in others)
 
 

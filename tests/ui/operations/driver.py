@@ -61,7 +61,7 @@ class FakeOperation:
 async def open_operation(pilot: Pilot[None], operation: FakeOperation) -> OperationScreen:
     await wait_for_paint(pilot)
     app = get_app(pilot)
-    screen = OperationScreen(app.session, app.painter, app.operation_runner, operation)
+    screen = OperationScreen(app.session, app.painter, app.diagnosis, app.operation_runner, operation)
     pilot.app.push_screen(screen)
     await wait_until(pilot, lambda: pilot.app.screen is screen and "zk-2" in read_screen(pilot))
     return screen

@@ -241,7 +241,7 @@ async def test_palette_offers_to_finish_drill_without_ensemble(
         assert title in [command.title for command in get_main_screen(pilot).get_palette_commands()]
         app = get_app(pilot)
         commands_without_ensemble = iter_operation_commands(
-            cast("App[object]", app), session, app.painter, app.operation_runner, None
+            cast("App[object]", app), session, app.painter, app.diagnosis, app.operation_runner, None
         )
         commands = {command.title: command for command in commands_without_ensemble}
         commands[title].callback()

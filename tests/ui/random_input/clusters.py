@@ -128,7 +128,9 @@ class JumpingCluster(ChangingCluster):
         if (run := app.operation_runner.active_run) is not None:
             run.operation.gate.set()
         elif app.is_running and len(app.screen_stack) == 1:
-            app.push_screen(OperationScreen(app.session, app.painter, app.operation_runner, FakeOperation()))
+            app.push_screen(
+                OperationScreen(app.session, app.painter, app.diagnosis, app.operation_runner, FakeOperation())
+            )
 
 
 class SimulatedCluster(ChangingCluster):

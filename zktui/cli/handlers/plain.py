@@ -17,14 +17,11 @@ from zktui.cli.handlers.status_text import format_quorum
 from zktui.cli.handlers.sync import sync_or_warn
 from zktui.config.settings import READ_ONLY_REASON_VARIABLE
 from zktui.core.cache.view import ClusterView
-from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
+from zktui.core.diagnosis.diagnose import Diagnosis
 from zktui.core.diagnosis.problem import Problem, SubjectKind, drop_repetitions
 from zktui.core.diagnosis.rules.quorum_loss import QUORUM_CODES
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
-from zktui.monitoring.activity import READ_TIMEOUT
-from zktui.monitoring.member_lookups import MemberLookups
-from zktui.monitoring.other_runs import RunScanner
-from zktui.readers.health.monitor import HealthMonitor
+from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.readers.waits import wait_for_fresh_view
 from zktui.session import Session
 from zktui.util.errors import EXIT_INTERRUPTED, EXIT_OK
@@ -49,14 +46,8 @@ Changes in the cluster are printed as they happen. Type one of these, then Enter
   quit            Exit."""
 
 
-def describe_cluster(view: ClusterView, diagnosis: Diagnosis | None = None) -> Iterator[str]:
-    """Yield sentences that describe the cluster. A sentence stays identical until its subject changes.
-
-    Without a `diagnosis`, one is made from the view alone.
-    """
-    if diagnosis is None:
-        diagnosis = diagnose_all(view)
-
+def describe_cluster(view: ClusterView, diagnosis: Diagnosis) -> Iterator[str]:
+    """Yield sentences that describe the cluster. A sentence stays identical until its subject changes."""
     for kind in view.list_stale_sources():
         yield f"Data on {kind.label} is stale or missing: {view.sources[kind].error.rstrip('.')}."
 
@@ -121,9 +112,7 @@ class PlainShell:
         self._seen: dict[tuple[EnsembleKey, str], _SeenProblem] = {}
         self._troubled = set[EnsembleKey]()
         """The ensembles for which a problem was printed, and not yet that it has cleared."""
-        self._lookups = MemberLookups(session)
-        self._health_monitor = HealthMonitor(session.members, session.cluster, session.clock)
-        self._run_scanner = RunScanner(session)
+        self._diagnosis = LiveDiagnosis(session)
         self._child: asyncio.subprocess.Process | None = None
         self._interrupted = False
 
@@ -133,8 +122,7 @@ class PlainShell:
         mode = ", read-only" if session.settings.read_only else ""
         echo(sanitize(f"Context {session.context.name}{mode}."))
         await sync_or_warn(session, "missing data is shown as unknown")
-        await self._lookups.read(session.store.get_view())
-        await self._scan_if_due()
+        await self._diagnosis.read_first_facts()
         await wait_for_fresh_view(session.store, session.clock)
         self._print_changes(prefix="")
         echo(USAGE_HINT)
@@ -144,21 +132,14 @@ class PlainShell:
             return await self._serve_commands()
         finally:
             scans.cancel()
-            await self._lookups.close()
-            await self._health_monitor.close()
+            await self._diagnosis.close()
             with suppress(asyncio.CancelledError):
                 await scans
 
     async def _follow_runs(self) -> None:
         while True:
             await asyncio.sleep(POLL_INTERVAL)
-            await self._scan_if_due()
-
-    async def _scan_if_due(self) -> None:
-        view = self._session.store.get_view()
-        if view.ensembles and self._run_scanner.claim_scan(view):
-            with suppress(TimeoutError):
-                await asyncio.wait_for(self._run_scanner.scan(), 2 * READ_TIMEOUT)
+            await self._diagnosis.scan_if_due()
 
     async def _serve_commands(self) -> int:
         with handle_interrupts(self._on_interrupt):
@@ -187,8 +168,7 @@ class PlainShell:
 
     def _print_changes(self, prefix: str) -> None:
         view = self._session.store.rebuild_view()
-        healths = self._health_monitor.update(view)
-        diagnosis = diagnose_all(view, self._lookups.update(view), self._run_scanner.activity, healths)
+        diagnosis = self._diagnosis.update(view)
         lasting = self._drop_brief_problems(diagnosis, view.at)
 
         sentences = list(describe_cluster(view, lasting))
@@ -247,4 +227,4 @@ class PlainShell:
         code = await self._child.wait()
         self._child = None
         echo(f"Command exited with code {code}.")
-        self._run_scanner.request_scan()
+        self._diagnosis.run_scanner.request_scan()

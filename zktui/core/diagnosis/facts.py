@@ -68,6 +68,8 @@ class Activity(Struct, frozen=True, kw_only=True):
     runs: tuple[Maintenance, ...] = ()
     taken_down: frozenset[NamespacedName] = frozenset()
     """The members that this process's run has taken down."""
+    restarting: NamespacedName | None = None
+    """The member that this process's rollout is replacing."""
     rollouts: Mapping[str, RolloutLease] = {}
     """By namespace. A namespace is missing until its Lease has been asked for."""
 

@@ -16,6 +16,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from zktui.core.advice import command_hints
+from zktui.core.diagnosis.facts import NamespacedName
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.managers import find_manager
@@ -138,6 +139,7 @@ class RollingUpdate:
         self._replaced: list[str] = []
         self._moved: set[str] = set()
         """Names of the pods that were deleted, including those that a repair recreated at an older revision."""
+        self._restarting: NamespacedName | None = None
         self._min_ordinal = 0
         """The lowest ordinal to replace. The StatefulSet's own partition keeps those below it."""
 
@@ -270,6 +272,7 @@ class RollingUpdate:
 
     async def _hold_again(self, attempt: _Attempt) -> None:
         """Take back the release of a pod that still runs, so that the controller cannot delete it later, ungated."""
+        self._restarting = None
         if attempt.pod is not None and attempt.partition is not None and attempt.partition == self._target.partition:
             await self._target.set_partition(attempt.partition + 1)
             self._progress.released.discard(attempt.pod.uid)
@@ -312,6 +315,7 @@ class RollingUpdate:
         pod = member.pod
         sts = snapshot.statefulset
         self._sessions.start_reads()
+        self._restarting = (pod.namespace, pod.name)
         on_delete = self._target.partition is None
         repair = not on_delete and member is not list_outdated(snapshot, self._min_ordinal)[0]
 
@@ -391,6 +395,7 @@ class RollingUpdate:
     async def _wait_for_rejoin(self, old: PodKey, watermark: Watermark | None) -> None:
         """Wait until the pod's successor passes the rejoin check, and the controller counts it as available."""
         name = old.name
+        self._restarting = (old.namespace, name)
         started_at = self._clients.clock.now()
         while True:
             snapshot = await self._poll()
@@ -418,6 +423,7 @@ class RollingUpdate:
 
     def _record_rejoin(self, snapshot: RolloutSnapshot, member: Member, started_at: float) -> None:
         name = member.pod.name
+        self._restarting = None
         if not snapshot.is_outdated(member):
             self._replaced.append(name)
         state = describe_sync_state(is_compared=self._monitor.compares_data)
@@ -519,7 +525,7 @@ class RollingUpdate:
         )
 
     def _emit(self, message: str, member: str = "", kind: ProgressKind = ProgressKind.STEP) -> None:
-        self._on_progress(ProgressEvent(self._clients.clock.timestamp(), message, member, kind))
+        self._on_progress(ProgressEvent(self._clients.clock.timestamp(), message, member, kind, self._restarting))
 
     def _warn(self, message: str) -> None:
         self._emit(f"Warning: {message}.", kind=ProgressKind.WARNING)

@@ -8,6 +8,7 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.quorum import QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.run import PodRun, Run
+from zktui.monitoring.run_activity import list_voters_taken_down
 
 ALARM_DELAY = 2.0
 """The seconds for which the condition must hold. One poll may fail, and an observation stays valid this long."""
@@ -16,22 +17,6 @@ ELECTION_GRACE_PERIOD = 5.0
 
 Such an election took half a second on ZooKeeper 3.9.4.
 """
-
-
-def list_voters_taken_down(run: Run, key: EnsembleKey) -> tuple[PodRun, ...]:
-    """Return the ensemble's voters that the run has taken down or is about to take down."""
-    # Match by name, because a recreated pod has a different UID from the planned one.
-    observers: set[str] = set()
-    for node_plan in run.plan.nodes:
-        observers.update(member.pod.name for member in node_plan.members if member.ensemble == key and not member.voter)
-
-    taken_down: list[PodRun] = []
-    for node in run.nodes:
-        for pod in node.pods:
-            is_voter = pod.member and pod.ensemble == key and pod.key.name not in observers
-            if is_voter and pod.step.is_possibly_down:
-                taken_down.append(pod)
-    return tuple(taken_down)
 
 
 def has_unplanned_loss(run: Run, key: EnsembleKey, quorum: QuorumStatus) -> bool:

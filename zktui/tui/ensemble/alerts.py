@@ -9,18 +9,15 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
-from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
-from zktui.core.diagnosis.facts import NO_ACTIVITY, Activity
+from zktui.core.diagnosis.diagnose import Diagnosis
 from zktui.core.diagnosis.problem import Place, Problem, Severity, SubjectKind
 from zktui.core.diagnosis.rules.quorum_loss import QUORUM_UNKNOWN
 from zktui.core.diagnosis.rules.topology import BUDGET_CODES
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.run import Run
-from zktui.tui.ensemble.alarm import list_voters_taken_down
-from zktui.tui.support.first_seen import FirstSeen, FirstSeenTracker, identify_problem
-from zktui.util.structs import replace
+from zktui.monitoring.first_seen import FirstSeen, FirstSeenTracker, identify_problem
+from zktui.monitoring.run_activity import RunActivity
 from zktui.util.text import join_names
 
 MINOR_ALERT_DELAY = 3.0
@@ -61,20 +58,6 @@ class Alert(Struct, frozen=True):
     """The problem, if it is one of the displayed ensemble."""
     show_in_full: bool = False
     """Whether the message must not be truncated. An auth plugin's error may end with where to log in again."""
-
-
-class RunActivity(Struct, frozen=True):
-    """This process's run, and what other processes are doing or have left unfinished."""
-
-    run: Run | None = None
-    others: Activity = NO_ACTIVITY
-
-    def combine(self) -> Activity:
-        run = self.run
-        if run is None or run.status.has_ended:
-            return self.others
-        pods = [pod.key for key in run.plan.ensembles for pod in list_voters_taken_down(run, key)]
-        return replace(self.others, taken_down=frozenset((pod.namespace, pod.name) for pod in pods))
 
 
 class DatedAlert(NamedTuple):
@@ -139,14 +122,9 @@ def _find_latest_start(subjects: Sequence[Hashable], first_seen: FirstSeenTracke
 
 
 def iter_alerts(
-    view: ClusterView, displayed: EnsembleView, activity: RunActivity, diagnosis: Diagnosis | None = None
+    view: ClusterView, displayed: EnsembleView, activity: RunActivity, diagnosis: Diagnosis
 ) -> Iterator[Alert]:
-    """Yield all alerts, worst first, and those of the displayed ensemble before equally bad ones of the others.
-
-    Without a `diagnosis`, one is made from the view alone.
-    """
-    if diagnosis is None:
-        diagnosis = diagnose_all(view, activity=activity.combine())
+    """Yield all alerts, worst first, and those of the displayed ensemble before equally bad ones of the others."""
     _, is_api_unavailable = _find_stale_sources(view)
     is_blind = is_api_unavailable or SourceKind.MEMBERS in view.list_stale_sources()
 

@@ -12,13 +12,14 @@ from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import DisruptionBudget
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.run import Run, RunStatus
+from zktui.monitoring.first_seen import FirstSeenTracker
+from zktui.monitoring.run_activity import RunActivity
 from zktui.tui.ensemble.alert_lines import build_alert_lines, build_key_part
-from zktui.tui.ensemble.alerts import KeySuggestion, RunActivity, date_alerts, format_ensemble_name, iter_alerts
+from zktui.tui.ensemble.alerts import KeySuggestion, date_alerts, format_ensemble_name, iter_alerts
 from zktui.tui.ensemble.health_bar import HealthLine, format_voter_count, get_health_mark
 from zktui.tui.ensemble.pdb import budgets_unknown_reason, build_allowed_part, build_tolerance_span
 from zktui.tui.support import timezone
 from zktui.tui.support.app_access import get_app, get_context_names, get_short_names
-from zktui.tui.support.first_seen import FirstSeenTracker
 from zktui.tui.support.run_attention import describe_work
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone

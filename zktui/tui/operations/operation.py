@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from zktui.core.diagnosis.facts import NamespacedName
 from zktui.maintenance.model.errors import RunStartError
 from zktui.operations.summary import OperationPreview, OperationResult, ProgressEvent, ProgressKind
 from zktui.util.concurrency import spawn_task
@@ -52,8 +53,10 @@ class OperationRun:
     lines: list[ProgressEvent] = field(default_factory=list[ProgressEvent])
     result: OperationResult | None = None
     waiting_for: str = ""
+    restarting: NamespacedName | None = None
 
     def record(self, event: ProgressEvent) -> None:
+        self.restarting = event.restarting
         if event.kind is ProgressKind.WAIT:
             self.waiting_for = event.text
         else:
@@ -87,6 +90,11 @@ class OperationRunner:
     @property
     def active_run(self) -> OperationRun | None:
         return self.latest if self.latest is not None and self.latest.result is None else None
+
+    @property
+    def restarting(self) -> NamespacedName | None:
+        """The member that the running operation is replacing."""
+        return self.active_run.restarting if self.active_run is not None else None
 
     def start(self, operation: Operation, confirmation: str) -> OperationRun | None:
         """Start the operation and return its run, or None if another operation is running."""

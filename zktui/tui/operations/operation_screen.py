@@ -10,16 +10,17 @@ from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from zktui.core.cache.view import ClusterView
-from zktui.core.diagnosis.diagnose import diagnose_all
+from zktui.core.diagnosis.diagnose import Diagnosis
+from zktui.core.diagnosis.rules.activity import ROLLOUT_RUNNING
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.plan import Finding
 from zktui.maintenance.model.unknown_servers import get_confirmation
+from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.operations.summary import OperationPreview, OperationResult, ProgressKind
 from zktui.session import Session
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.operations.operation import Operation, OperationRun, OperationRunner
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.first_seen import FirstSeenTracker
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.stop_questions import OPERATION_WAITS, ask_whether_to_stop
 from zktui.tui.support.text import Span
@@ -60,6 +61,7 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         self,
         session: Session,
         painter: Painter,
+        diagnosis: LiveDiagnosis,
         runner: OperationRunner,
         operation: Operation | None,
         key: EnsembleKey | None = None,
@@ -71,6 +73,7 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         super().__init__()
         self._session = session
         self._painter = painter
+        self._diagnosis = diagnosis
         self._key = key
         self._banner = Banner()
         self._runner = runner
@@ -80,7 +83,6 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         assert shown is not None, "the screen needs an operation or a run in progress"
         self._operation = shown
 
-        self._first_seen = FirstSeenTracker()
         self._preview: OperationPreview | None = None
         self._page = Page()
         self._pane = Pane(self._page)
@@ -120,17 +122,18 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
     # -- painting
 
     def _paint_banner(self, view: ClusterView) -> None:
-        """Show the current quorum and PDB status in the banner."""
+        """Show the current quorum, PDB status and problems in the banner."""
         ensemble = view.get_ensemble(self._key) or next(iter(view.ensembles), None)
         read_only = self._session.settings.read_only
-        diagnosis = diagnose_all(view)
-        self._first_seen.update(view, diagnosis)
+        diagnosis = self._diagnosis.problems
+        if ensemble is not None and self._runner.active_run is not None:
+            diagnosis = _drop_running_rollout(diagnosis, ensemble.key)
         self._banner.paint(
             view,
             ensemble,
             self._session.context,
             activity=None,
-            first_seen=self._first_seen,
+            first_seen=self._diagnosis.first_seen,
             read_only=read_only,
             tabbed=False,
             diagnosis=diagnosis,
@@ -230,6 +233,12 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
                 self._operation.stop()
 
         ask_whether_to_stop(self, QuestionScreen(question, refresh), on_answered)
+
+
+def _drop_running_rollout(diagnosis: Diagnosis, key: EnsembleKey) -> Diagnosis:
+    """Leave out the line about the rollout whose progress the screen shows."""
+    problems = tuple(problem for problem in diagnosis[key] if problem.code != ROLLOUT_RUNNING)
+    return {**diagnosis, key: problems}
 
 
 def _build_status_span(result: OperationResult | None) -> Span:

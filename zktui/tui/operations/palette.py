@@ -10,6 +10,7 @@ from textual.app import App, SystemCommand
 
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import EnsembleView
+from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.session import Session
 from zktui.tui.operations.operation import Operation, OperationRunner
 from zktui.tui.support.repaint import Painter
@@ -20,7 +21,12 @@ if TYPE_CHECKING:
 
 
 def iter_operation_commands(
-    app: App[object], session: Session, painter: Painter, runner: OperationRunner, ensemble_view: EnsembleView | None
+    app: App[object],
+    session: Session,
+    painter: Painter,
+    diagnosis: LiveDiagnosis,
+    runner: OperationRunner,
+    ensemble_view: EnsembleView | None,
 ) -> Iterator[SystemCommand]:
     """Yield the palette's commands. Each opens a preview screen, and nothing changes until the user confirms there."""
     # Imported on first use, to keep the first paint fast.
@@ -28,7 +34,7 @@ def iter_operation_commands(
 
     def open_operation(operation: Operation | None) -> None:
         key = ensemble_view.key if ensemble_view is not None else None
-        app.push_screen(OperationScreen(session, painter, runner, operation, key=key))
+        app.push_screen(OperationScreen(session, painter, diagnosis, runner, operation, key=key))
 
     if runner.active_run is not None:
         yield ViewCommand(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
@@ -17,20 +17,15 @@ from textual.widgets import Static
 
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
-from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
-from zktui.core.health.model import Health
 from zktui.core.interfaces import FaultInjector
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
-from zktui.monitoring.member_lookups import MemberLookups
-from zktui.monitoring.other_runs import RunScanner
+from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.operations.checks.model import Chapter
-from zktui.readers.health.monitor import HealthMonitor
 from zktui.readers.other_namespaces import find_other_ensembles
 from zktui.session import Session
 from zktui.tui.checks.pane import ChecksPane
 from zktui.tui.ensemble.alerts import (
-    RunActivity,
     describe_logs_stale_since,
     describe_unresponsive_since,
     describe_znodes_stale_since,
@@ -46,7 +41,6 @@ from zktui.tui.operations.palette import iter_operation_commands
 from zktui.tui.screens.pane_tabs import PaneTabs
 from zktui.tui.support import timezone
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.first_seen import FirstSeenTracker
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.textual_internals import render_only_changed_lines
@@ -82,7 +76,10 @@ CHANGING_KEYS = ("m", "exclamation_mark")
 
 
 class MainScreen(CancelOnRemoveMixin, Screen[None]):
-    """Shows the selected ensemble from the newest view. Each pane keeps its own cursor, filter and scroll position."""
+    """Shows the selected ensemble from the newest view. Each pane keeps its own cursor, filter and scroll position.
+
+    It updates the live diagnosis for all screens, also while one of them covers it.
+    """
 
     AUTO_FOCUS = ""
     ERROR_SUBJECT = "The main screen"
@@ -152,29 +149,29 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     """
 
     def __init__(
-        self, session: Session, painter: Painter, runner: OperationRunner, injector: FaultInjector | None = None
+        self,
+        session: Session,
+        painter: Painter,
+        diagnosis: LiveDiagnosis,
+        runner: OperationRunner,
+        injector: FaultInjector | None = None,
     ) -> None:
         super().__init__()
         render_only_changed_lines(self)
         self._session = session
         self._operation_runner = runner
         self._painter = painter
+        self._diagnosis = diagnosis
+        self._run_scanner = diagnosis.run_scanner
         self._selected_key: EnsembleKey | None = None
         self._empty_state: EmptyState | None = None
         self._other_ensembles: tuple[EnsembleKey, ...] = ()
         self._active_pane = "ensemble"
         self._pane_before_checks = "ensemble"
-        self._run_scanner = RunScanner(session)
         self._first_frame_drawn = False
         self._may_scan = False
         self._first_scan_done = False
         """Whether the first scan has finished. Only its result opens the screen of unfinished runs."""
-        self._first_seen = FirstSeenTracker()
-        self._health_monitor = HealthMonitor(session.members, session.cluster, session.clock)
-        self._load_monitor = self._health_monitor.load
-        self._healths: Mapping[EnsembleKey, Health] = {}
-        self._lookups = MemberLookups(session)
-        self._diagnosis: Diagnosis = {}
 
         self._banner = Banner(id="banner")
         apply_context_color(self._banner, session.config.resolve_context(session.context.name).banner)
@@ -228,8 +225,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self.notify(reason, severity="error", timeout=20, markup=False)
 
     async def on_unmount(self) -> None:
-        await self._lookups.close()
-        await self._health_monitor.close()
+        await self._diagnosis.close()
 
     def _finish_startup(self) -> None:
         """Start the logs, the znodes and the scan for unfinished runs after the first frame.
@@ -271,16 +267,15 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self.refresh_bindings()
 
         session = self._session
-        with self._ensemble_pane.catch_errors("measure the load"):
-            self._healths = self._health_monitor.update(view, self._selected_key)
         with self.catch_errors("paint the banner"):
+            self._diagnosis.update(view, self._selected_key, self._operation_runner.restarting)
             self._paint_banner(view, ensemble)
         self._start_due_scan(view)
         self._show_empty_state(find_empty_state(view, session.context, session.settings, self._other_ensembles))
 
         # Each pane has its own boundary, so that the others keep updating if one fails.
         with self._ensemble_pane.catch_errors("show"):
-            history = self._load_monitor.get_history(self._selected_key)
+            history = self._diagnosis.load.get_history(self._selected_key)
             self._ensemble_pane.show(view, ensemble, history, tabbed=self.has_class("-tabbed"))
         with self._nodes_pane.catch_errors("show"):
             self._nodes_pane.show(view, ensemble)
@@ -288,12 +283,13 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
         if not self._first_frame_drawn:
             return
+        first_seen = self._diagnosis.first_seen
         with self._log_pane.catch_errors("show"):
-            stale_since = describe_logs_stale_since(view, self._first_seen)
-            self._log_pane.problems = self._diagnosis.get(ensemble.key, ()) if ensemble is not None else ()
-            self._log_pane.show(ensemble, stale_since, describe_unresponsive_since(view, ensemble, self._first_seen))
+            stale_since = describe_logs_stale_since(view, first_seen)
+            self._log_pane.problems = self._diagnosis.problems.get(ensemble.key, ()) if ensemble is not None else ()
+            self._log_pane.show(ensemble, stale_since, describe_unresponsive_since(view, ensemble, first_seen))
         with self._znode_pane.catch_errors("show"):
-            stale_since = describe_znodes_stale_since(view, ensemble, self._first_seen) if ensemble else ""
+            stale_since = describe_znodes_stale_since(view, ensemble, first_seen) if ensemble else ""
             self._znode_pane.show(ensemble, stale_since)
         with self._checks_pane.catch_errors("show"):
             self._checks_pane.show(ensemble)
@@ -313,21 +309,15 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     def _paint_banner(self, view: ClusterView, ensemble: EnsembleView | None) -> None:
         session = self._session
-        engine = session.engine
-        activity = RunActivity(engine.run if engine is not None else None, self._run_scanner.activity)
-        lookups = self._lookups.update(view, self._selected_key)
-        self._diagnosis = diagnose_all(view, lookups, activity.combine(), self._healths)
-
-        self._first_seen.update(view, self._diagnosis)
         self._banner.paint(
             view,
             ensemble,
             session.context,
-            activity=activity,
-            first_seen=self._first_seen,
+            activity=self._diagnosis.activity,
+            first_seen=self._diagnosis.first_seen,
             read_only=session.settings.read_only,
             tabbed=self.has_class("-tabbed"),
-            diagnosis=self._diagnosis,
+            diagnosis=self._diagnosis.problems,
         )
 
     def _show_empty_state(self, state: EmptyState | None) -> None:
@@ -517,7 +507,12 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     def _iter_operation_commands(self, ensemble: EnsembleView | None) -> Iterable[SystemCommand]:
         return iter_operation_commands(
-            get_app(self), self._session, self._painter, runner=self._operation_runner, ensemble_view=ensemble
+            get_app(self),
+            self._session,
+            self._painter,
+            self._diagnosis,
+            runner=self._operation_runner,
+            ensemble_view=ensemble,
         )
 
     def _make_check_command(self, *chapters: Chapter) -> Callable[[], None]:
@@ -574,14 +569,14 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
                 self.select_ensemble(key)
 
         get_app(self).push_screen(
-            EnsemblesScreen(self._painter, self._selected_key, lambda: self._diagnosis), on_chosen
+            EnsemblesScreen(self._painter, self._selected_key, lambda: self._diagnosis.problems), on_chosen
         )
 
     def action_problems(self) -> None:
         from zktui.tui.ensemble.problems import ProblemsScreen  # noqa: PLC0415  # lazy import
 
         get_app(self).push_screen(
-            ProblemsScreen(self._session, self._painter, self._selected_key, lambda: self._diagnosis)
+            ProblemsScreen(self._session, self._painter, self._selected_key, lambda: self._diagnosis.problems)
         )
 
     def on_grid_row_chosen(self, event: Grid.RowChosen) -> None:
@@ -624,14 +619,15 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def _open_details(self, subject: Pod | Node | DisruptionBudget, *, asks_cordon: bool = False) -> None:
         from zktui.tui.ensemble.details import DetailsScreen  # noqa: PLC0415  # lazy import
 
-        screen = DetailsScreen(self._session, self._painter, subject, self._load_monitor, asks_cordon=asks_cordon)
+        screen = DetailsScreen(self._session, self._painter, subject, self._diagnosis.load, asks_cordon=asks_cordon)
         get_app(self).push_screen(screen)
 
     def action_dashboard(self) -> None:
         from zktui.tui.dashboard.screen import DashboardScreen  # noqa: PLC0415  # loads plotext
 
-        if (history := self._load_monitor.get_history(self._selected_key)) is not None:
-            get_app(self).push_screen(DashboardScreen(self._session, self._painter, self._load_monitor, history))
+        load = self._diagnosis.load
+        if (history := load.get_history(self._selected_key)) is not None:
+            get_app(self).push_screen(DashboardScreen(self._session, self._painter, load, history))
 
     def action_incident(self) -> None:
         self._log_pane.open_incident(show_pane=lambda: self.action_focus_pane("logs"))

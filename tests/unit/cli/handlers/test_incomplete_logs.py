@@ -14,6 +14,7 @@ from tests.unit.cli.handlers.samples import make_log_line
 from zktui.cli.handlers.incident import IncidentRequest, run_incident
 from zktui.cli.handlers.logs import LogsRequest, run_logs
 from zktui.cli.handlers.plain import describe_cluster
+from zktui.core.diagnosis.diagnose import diagnose_all
 from zktui.core.interfaces import LogBatch, LogRange
 from zktui.core.interfaces.deltas import PollResult, SourceKind
 from zktui.core.kube.objects import PodKey
@@ -114,7 +115,8 @@ async def test_logs_points_to_the_previous_container(
 
 async def test_plain_screen_prints_no_count_for_unknown_quorum(world: FakeWorld) -> None:
     world.poll(ServerMode.UNKNOWN, ServerMode.UNKNOWN, ServerMode.UNKNOWN)
-    text = " ".join(describe_cluster(world.store.get_view()))
+    view = world.store.get_view()
+    text = " ".join(describe_cluster(view, diagnose_all(view)))
     assert "QUORUM UNKNOWN" in text
     assert "0/3" not in text
 

@@ -6,6 +6,7 @@ from tests.ui.fakes import FakeWorld
 from tests.unit.core.diagnosis.faults import back_off, make_world
 from zktui.cli.handlers import plain
 from zktui.core.health.model import Health, MemberHealth, Signal, SignalLevel
+from zktui.readers.health.monitor import HealthMonitor
 
 
 async def test_question_mark_lists_commands_without_running_one(tmp_path, monkeypatch, capsys, snapshot):
@@ -40,7 +41,7 @@ async def test_problem_is_printed_once_it_has_lasted_and_again_when_it_clears(tm
     assert print_after(60, back_off) == ""
     assert "cleared" in print_after(1, FakeWorld.set_ensemble)
     assert print_after(1, FakeWorld.set_ensemble) == ""
-    await shell._lookups.close()
+    await shell._diagnosis.close()
 
 
 async def test_new_measurement_does_not_print_a_problem_again(tmp_path, monkeypatch, capsys):
@@ -49,7 +50,7 @@ async def test_new_measurement_does_not_print_a_problem_again(tmp_path, monkeypa
 
     def print_with(figure):
         health = Health(members={"zk-0": MemberHealth(fsync_time=Signal(SignalLevel.HIGH, figure))})
-        monkeypatch.setattr(shell._health_monitor, "update", lambda _: {world.key: health})
+        monkeypatch.setattr(HealthMonitor, "update", lambda *_: {world.key: health})
         world.clock.advance(plain.PROBLEM_DELAY)
         world.set_ensemble()
         shell._print_changes(prefix="")
@@ -57,4 +58,4 @@ async def test_new_measurement_does_not_print_a_problem_again(tmp_path, monkeypa
 
     assert "300 ms" in print_with("300 ms")
     assert print_with("310 ms") == print_with("320 ms") == ""
-    await shell._lookups.close()
+    await shell._diagnosis.close()

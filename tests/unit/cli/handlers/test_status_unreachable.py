@@ -11,16 +11,18 @@ from msgspec.structs import replace
 from tests.ui.fakes import FakeWorld
 from tests.unit.cli.handlers.status_helpers import capture_status
 from zktui.cli.handlers.status import TLS_ATTEMPTS, run_status
+from zktui.core.diagnosis.diagnose import diagnose_all
 from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.zookeeper.types import MemberReport, ServerMode
-from zktui.tui.ensemble.alerts import RunActivity, iter_alerts
+from zktui.monitoring.run_activity import RunActivity
+from zktui.tui.ensemble.alerts import iter_alerts
 
 Capture = pytest.CaptureFixture[str]
 
 
 def get_worst_alert_message(world: FakeWorld) -> str:
     view = world.store.get_view()
-    return next(iter_alerts(view, view.ensembles[0], RunActivity())).message
+    return next(iter_alerts(view, view.ensembles[0], RunActivity(), diagnose_all(view))).message
 
 
 async def test_split_brain_produces_warning(tmp_path: Path, capsys: Capture) -> None:

@@ -21,12 +21,14 @@ from tests.unit.core.diagnosis.faults import (
 from zktui.cli.handlers.plain import describe_cluster
 from zktui.cli.handlers.where import run_where
 from zktui.core.diagnosis import diagnose
+from zktui.core.diagnosis.diagnose import diagnose_all
 from zktui.core.diagnosis.problem import Problem, Severity, SubjectKind
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.object_names import LEASE_NAME
-from zktui.tui.ensemble.alerts import RunActivity, iter_alerts
+from zktui.monitoring.run_activity import RunActivity
+from zktui.tui.ensemble.alerts import iter_alerts
 
 
 def kill_node(world):
@@ -45,8 +47,10 @@ async def assert_shown_everywhere(world, problem, tmp_path, capsys):
     assert code == 0
     assert (listed["code"], listed["message"], listed["next"]) == (problem.code, problem.message, problem.next_step)
     assert text.count(problem.message) == 1
-    assert " ".join(describe_cluster(view)).count(problem.message) == 1
-    assert [alert.message for alert in iter_alerts(view, view.ensembles[0], RunActivity())] == [problem.message]
+    assert " ".join(describe_cluster(view, diagnose_all(view))).count(problem.message) == 1
+    assert [alert.message for alert in iter_alerts(view, view.ensembles[0], RunActivity(), diagnose_all(view))] == [
+        problem.message
+    ]
 
 
 @pytest.mark.parametrize("fault", [back_off, restart_often, kill_node, crowd_node])

@@ -139,7 +139,9 @@ async def test_status_and_plain_give_the_same_advice(tmp_path, capsys):
         world.logs.end_stream(pod.key, "closed")
     advice = advise(world)
     assert await run_status(world.make_session(tmp_path)) == 3
-    status, plain = capsys.readouterr().out, " ".join(describe_cluster(world.store.get_view()))
+    status = capsys.readouterr().out
+    view = world.store.get_view()
+    plain = " ".join(describe_cluster(view, diagnose_all(view)))
     assert all(sentence in status and sentence in plain for sentence in list_sentences(world))
     assert advice.command in status
 

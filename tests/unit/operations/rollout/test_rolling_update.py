@@ -44,6 +44,12 @@ async def test_healthy_rollout_shows_only_restarts_rejoins_and_elections():
     assert [step for step in steps if step != "Leader changed"] == expected
 
 
+async def test_events_name_a_member_as_restarting_from_its_release_until_it_has_rejoined():
+    _, events = await run_rollout(RolloutSimulator())
+    phases = [member for member, _ in itertools.groupby(event.restarting for event in events)]
+    assert phases == [None, ("default", "zk-2"), None, ("default", "zk-1"), None, ("default", "zk-0"), None]
+
+
 async def test_template_change_and_hold_are_sent_in_one_patch() -> None:
     sim = RolloutSimulator()
     await run_rollout(sim)

@@ -1,0 +1,81 @@
+"""Keeps the diagnosis of all ensembles current, for the UI and --plain."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext, suppress
+
+from zktui.core.cache.view import ClusterView
+from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
+from zktui.core.diagnosis.facts import NamespacedName
+from zktui.core.health.model import Health
+from zktui.core.zookeeper.types import EnsembleKey
+from zktui.monitoring.activity import READ_TIMEOUT
+from zktui.monitoring.first_seen import FirstSeenTracker
+from zktui.monitoring.member_lookups import MemberLookups
+from zktui.monitoring.other_runs import RunScanner
+from zktui.monitoring.run_activity import RunActivity
+from zktui.readers.health.monitor import HealthMonitor
+from zktui.session import Session
+from zktui.util.structs import replace
+
+
+class LiveDiagnosis:
+    """Owns the monitors whose facts the diagnosis needs. A front end has one, so that nothing is requested twice.
+
+    One caller drives it with `update`, and any number of screens read the result. The caller also starts the scans
+    for other runs, because the first one imports the maintenance code and must not delay the UI's first frame.
+    """
+
+    def __init__(
+        self, session: Session, health_boundary: Callable[[], AbstractContextManager[None]] = nullcontext
+    ) -> None:
+        """The health is measured inside `health_boundary()`. If that suppresses an error, the last health is used."""
+        self._session = session
+        self._health_boundary = health_boundary
+        self._health_monitor = HealthMonitor(session.members, session.cluster, session.clock)
+        self._healths: Mapping[EnsembleKey, Health] = {}
+        self._lookups = MemberLookups(session)
+
+        self.load = self._health_monitor.load
+        self.run_scanner = RunScanner(session)
+        self.first_seen = FirstSeenTracker()
+        self.problems: Diagnosis = {}
+        """The result of the last `update`."""
+
+    @property
+    def activity(self) -> RunActivity:
+        engine = self._session.engine
+        return RunActivity(engine.run if engine is not None else None, self.run_scanner.activity)
+
+    def update(
+        self, view: ClusterView, displayed: EnsembleKey | None = None, restarting: NamespacedName | None = None
+    ) -> Diagnosis:
+        """Start the reads that are due, and diagnose what is known. Call it at least once a second. It never waits.
+
+        The `displayed` ensemble is read first. `restarting` is the member that this process's rollout is replacing.
+        """
+        with self._health_boundary():
+            self._healths = self._health_monitor.update(view, displayed)
+        lookups = self._lookups.update(view, displayed)
+        activity = replace(self.activity.combine(), restarting=restarting)
+
+        self.problems = diagnose_all(view, lookups, activity, self._healths)
+        self.first_seen.update(view, self.problems)
+        return self.problems
+
+    async def read_first_facts(self) -> None:
+        """Wait for the lookups and the runs, so that the first `update` already knows the causes."""
+        await self._lookups.read(self._session.store.get_view())
+        await self.scan_if_due()
+
+    async def scan_if_due(self) -> None:
+        view = self._session.store.get_view()
+        if view.ensembles and self.run_scanner.claim_scan(view):
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self.run_scanner.scan(), 2 * READ_TIMEOUT)
+
+    async def close(self) -> None:
+        await self._lookups.close()
+        await self._health_monitor.close()
