@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from aiohttp import web
 
 from tests.deadline import DEADLINE
+from tests.demo_processes import get_main_pid
 from tests.embedded.audit import EVICTIONS, LEASE_KEY, LEASES, NODES, POLL_INTERVAL, Audit
 from tests.embedded.schedule_env import wait_until
 from tests.status_errors import STATUS_ERRORS
@@ -162,7 +163,7 @@ class FaultInjector:
         leaders = [pod["metadata"]["name"] for pod in pods if pod["metadata"]["uid"] == self.audit.poller.leader_uid]
         names = leaders if leader and leaders else sorted(pod["metadata"]["name"] for pod in pods)
         try:
-            return self.cluster.kubelet.get_pid("default", self.rng.choice(names)) if names else None
+            return get_main_pid(self.cluster.kubelet, self.rng.choice(names)) if names else None
         except ApiError:
             return None  # the container is restarting
 

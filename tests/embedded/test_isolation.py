@@ -11,6 +11,7 @@ import pytest
 import pytest_asyncio
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
+from tests.demo_processes import get_main_pid
 from tests.embedded.schedule_env import wait_until
 from zktui.demo.cluster import DemoCluster, IsolationError
 from zktui.demo.kubelet.runtime import ExecProcess
@@ -63,7 +64,7 @@ async def test_client_in_pod_reaches_its_server(cluster: DemoCluster) -> None:
 
 
 async def test_freeze_and_kill_faults_reach_server(cluster: DemoCluster) -> None:
-    pid, before = cluster.kubelet.get_pid("default", "zk-1"), get_restart_count(cluster, "zk-1")
+    pid, before = get_main_pid(cluster.kubelet, "zk-1"), get_restart_count(cluster, "zk-1")
     assert await cluster.faults.inject("freeze-member", "zk-1") == "zk-1 is frozen"
     await wait_until("the server to freeze", lambda: "\nState:\tT" in Path(f"/proc/{pid}/status").read_text(), DEADLINE)
     assert await cluster.faults.inject("thaw-member", "zk-1") == "zk-1 is resumed"
@@ -76,7 +77,7 @@ async def test_freeze_and_kill_faults_reach_server(cluster: DemoCluster) -> None
 
 @pytest.mark.sample
 async def test_pod_can_kill_only_its_own_server(cluster: DemoCluster, host_jvm: subprocess.Popen[bytes]) -> None:
-    other_pid = cluster.kubelet.get_pid("default", "zk-1")
+    other_pid = get_main_pid(cluster.kubelet, "zk-1")
     out, code = await exec_in_pod(cluster, "zk-0", "ps", "-efww")
     rows = [line.split(maxsplit=7) for line in out.splitlines()[1:]]
     assert code == 0
@@ -98,4 +99,4 @@ async def test_pod_can_kill_only_its_own_server(cluster: DemoCluster, host_jvm: 
 
     await wait_until("the server to exit again", has_exited_again, DEADLINE)
     assert host_jvm.poll() is None, "a JVM outside the cluster was killed"
-    assert cluster.kubelet.get_pid("default", "zk-1") == other_pid, "another pod's server was killed"
+    assert get_main_pid(cluster.kubelet, "zk-1") == other_pid, "another pod's server was killed"

@@ -16,6 +16,7 @@ from typing import Any
 import yaml
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
+from tests.demo_processes import get_main_pid
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, wait_for
 from zktui.demo.cluster import DemoCluster
 
@@ -103,7 +104,7 @@ class DemoFaultInjector(FaultInjector):
         return self._cluster.store.list(kind, *(["default"] if kind == "pods" else []))[0]
 
     def get_pid(self, pod: str) -> int:
-        pid = self._cluster.kubelet.get_pid("default", pod)
+        pid = get_main_pid(self._cluster.kubelet, pod)
         assert pid is not None
         return pid
 

@@ -58,7 +58,7 @@ def test_process_drill(snapshot):
     quorum = Gate(GateName.QUORUM, GateStatus.OK, "2/3 up without zk-1 (quorum needs 2)", 0.0)
     review = ProcessReview(ZK, "zk-1", None, False, (quorum,), Process("zookeeper", 7, 1, "java QuorumPeerMain"))
     closed = replace(quorum, evidence="zk-2 is unreachable", remedy="Bring zk-2 back")
-    outcome = ProcessOutcome("zk-1", True, Path("/drills/1.jsonl"), "", 0.2, 0.9, 1.4, 4.0, 5.3, "zk-2", 0.7)
+    outcome = ProcessOutcome("zk-1", True, Path("/drills/1.jsonl"), 0.2, 0.9, 1.4, 4.0, 5.3, "zk-2", 0.7)
     assert snapshot == format_all(
         follower=drills.build_process_preview(review),
         leader=drills.build_process_preview(replace(review, is_leader=True)),

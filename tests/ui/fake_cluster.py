@@ -120,13 +120,13 @@ class FakeCluster:
         return self._succeed(tuple(b for b in self._world.store.get_view().budgets if b.namespace == namespace))
 
     async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
-        statefulsets = self._world.store.get_view().statefulsets
+        statefulsets = self._world.list_objects(SourceKind.STATEFULSETS)
         return self._succeed_or_404(
             next((s for s in statefulsets if (s.namespace, s.name) == (namespace, name)), None), name
         )
 
     async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        return self._succeed(self._world.store.get_view().statefulsets)
+        return self._succeed(self._world.list_objects(SourceKind.STATEFULSETS))
 
     async def get_replica_counts(self, namespace: str, kind: str, name: str) -> Reply[ReplicaCounts]:
         return self._succeed(ReplicaCounts(1, 1, 1))
@@ -138,10 +138,10 @@ class FakeCluster:
         return self._succeed_or_404(None, name)
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
-        return self._succeed(tuple(self._world.store.get_view().claims.values()))
+        return self._succeed(self._world.list_objects(SourceKind.CLAIMS))
 
     async def list_volumes(self) -> Reply[tuple[PersistentVolume, ...]]:
-        return self._succeed(tuple(self._world.store.get_view().volumes.values()))
+        return self._succeed(self._world.list_objects(SourceKind.VOLUMES))
 
     async def list_attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
         return self._succeed(())

@@ -165,6 +165,9 @@ class FakeWorld:
     def upsert(self, kind: SourceKind, item: WatchedObject) -> None:
         self.store.apply((Upsert(kind, item, self.clock.now()),))
 
+    def list_objects(self, kind: SourceKind) -> tuple[WatchedObject, ...]:
+        return tuple(self.store._get_objects(kind))
+
     def unschedule_pods(self) -> None:
         """Clear the node of every member's pod."""
         pods = [m.pod for view in self.store.get_view().ensembles for m in view.members]
@@ -296,6 +299,8 @@ class FakeLogs:
         self.read_calls: list[tuple[PodKey, LogRange]] = []
         self.follow_calls: list[tuple[PodKey, LogCursor | None]] = []
         """The pod and cursor of each call to `follow`, in order."""
+        self.open_streams: list[str] = []
+        """The pod UID of each stream that is being followed."""
 
     def write(self, pod: PodKey, *texts: str, stamp: str = "2026-09-21T14:13:20.000000000Z") -> None:
         lines = tuple(LogLine(pod.name, pod.uid, stamp, text) for text in texts)
@@ -309,11 +314,15 @@ class FakeLogs:
     ) -> AsyncIterator[LogBatch]:
         self.follow_calls.append((pod, cursor))
         queue = self._get_queue(pod)
-        while True:
-            batch = await queue.get()
-            yield batch
-            if batch.end_reason:
-                return
+        self.open_streams.append(pod.uid)
+        try:
+            while True:
+                batch = await queue.get()
+                yield batch
+                if batch.end_reason:
+                    return
+        finally:
+            self.open_streams.remove(pod.uid)
 
     async def read(self, pod: PodKey, container: str, log_range: LogRange) -> AsyncIterator[LogBatch]:
         self.read_calls.append((pod, log_range))

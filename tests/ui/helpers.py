@@ -11,8 +11,12 @@ import pytest
 from textual.pilot import Pilot
 
 from tests.deadline import DEADLINE
+from zktui.core.cache.view import ClusterView
+from zktui.maintenance.model.run import Run
 from zktui.tui.app import ZktuiApp
+from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.screens.main import MainScreen
+from zktui.tui.support.repaint import Painter
 from zktui.tui.widgets.page import PageRow
 
 POLL_INTERVAL = 0.05
@@ -27,11 +31,26 @@ def get_main_screen(pilot: Pilot[None]) -> MainScreen:
     return next(screen for screen in get_app(pilot).screen_stack if isinstance(screen, MainScreen))
 
 
+async def wait_for_revision(painter: Painter, revision: int) -> None:
+    """Wait until this revision of the store, or a later one, has been painted."""
+    painted = asyncio.Event()
+
+    def note(view: ClusterView) -> None:
+        if view.revision >= revision:
+            painted.set()
+
+    unsubscribe = painter.subscribe(note)
+    try:
+        await painted.wait()
+    finally:
+        unsubscribe()
+
+
 async def wait_for_paint(pilot: Pilot[None]) -> None:
     """Wait until the store's latest revision is on the screen."""
     app = get_app(pilot)
     async with asyncio.timeout(DEADLINE):
-        await app.painter.wait_for_revision(app.session.store.revision)
+        await wait_for_revision(app.painter, app.session.store.get_view().revision)
     await pilot.pause()
 
 
@@ -49,6 +68,10 @@ def read_screen(pilot: Pilot[None]) -> str:
     size = pilot.app.size
     strips = pilot.app.screen._compositor.render_strips(size)  # pyright: ignore[reportPrivateUsage]  # no public way
     return "\n".join(strip.text.rstrip() for strip in strips)
+
+
+def shows_run(screen: RunScreen, run: Run) -> bool:
+    return screen.view is not None and screen.view.run is run
 
 
 def join_rows(rows: Sequence[PageRow]) -> str:

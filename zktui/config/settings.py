@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -195,10 +195,9 @@ def is_served() -> bool:
     return "web_driver" in os.environ.get("TEXTUAL_DRIVER", "")
 
 
-def get_config_path(environ: Mapping[str, str] | None = None) -> Path | None:
+def get_config_path() -> Path | None:
     """Return `$XDG_CONFIG_HOME/zktui/config.toml`, else `~/.config/zktui/config.toml`, or None without a home."""
-    env = os.environ if environ is None else environ
-    base = env.get("XDG_CONFIG_HOME", "")
+    base = os.environ.get("XDG_CONFIG_HOME", "")
     if base.startswith("/"):
         return Path(base) / APP_NAME / "config.toml"
     try:
@@ -220,10 +219,9 @@ def is_absent(path: Path) -> bool:
     return False
 
 
-def get_state_dir(environ: Mapping[str, str] | None = None) -> Path:
+def get_state_dir() -> Path:
     """Return `$XDG_STATE_HOME/zktui`, else `~/.local/state/zktui`, or an unwritable path without a home directory."""
-    env = os.environ if environ is None else environ
-    base = env.get("XDG_STATE_HOME", "")
+    base = os.environ.get("XDG_STATE_HOME", "")
     if base.startswith("/"):
         return Path(base) / APP_NAME
     try:

@@ -25,7 +25,6 @@ class RegexMatcher:
     """
 
     def __init__(self, text: str) -> None:
-        self.text = text
         self.timed_out = False
         self._debt = 0.0
         self._calls = 0

@@ -127,11 +127,6 @@ class LogFeed:
         self._last_delivered_key = ""
         self._tasks: set[asyncio.Task[None]] = set()
 
-    @property
-    def followed_uids(self) -> frozenset[str]:
-        """The UIDs of the pods whose streams are open or about to be opened."""
-        return frozenset(uid for uid, stream in self._streams.items() if stream.removed_at is None)
-
     def set_pods(self, ensemble: Ensemble, pods: Sequence[Pod]) -> None:
         """Follow these pods from now on, once their containers have started. This is cheap if nothing changed."""
         present = {pod.uid: pod for pod in pods}

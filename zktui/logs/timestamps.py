@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from datetime import UTC, datetime, timedelta, tzinfo
+from datetime import UTC, datetime, timedelta
 
 _DURATION_PATTERN = re.compile(r"-?(?:\d+(?:\.\d+)?(?:ms|[smhd]))+")
 _DURATION_PART_PATTERN = re.compile(r"(\d+(?:\.\d+)?)(ms|[smhd])")
@@ -14,10 +14,10 @@ MAX_DATETIME_CHARS = 40
 TIME_EXAMPLES = "10m, 14:05, 14:05:30 or 2026-09-21T14:05:00Z"
 
 
-def parse_time(text: str, now: float, zone: tzinfo | None = None) -> float:
+def parse_time(text: str, now: float) -> float:
     """Return the epoch seconds for `10m` (ago), `14:05[:30]` (its most recent occurrence), or a date with a time.
 
-    A time without a zone is in `zone`, or else in the local zone. Raises ValueError with a message for the user.
+    A time without a zone is in the local zone. Raises ValueError with a message for the user.
     """
     stripped = text.strip()
     if _DURATION_PATTERN.fullmatch(stripped):
@@ -26,11 +26,11 @@ def parse_time(text: str, now: float, zone: tzinfo | None = None) -> float:
         return max(0.0, now - seconds_ago)
 
     try:
-        # Without a zone, the times stay naive, so that each gets the local offset of its own date.
-        local_now = datetime.fromtimestamp(now, zone)
+        # The times stay naive, so that each gets the local offset of its own date.
+        local_now = datetime.fromtimestamp(now)  # noqa: DTZ006  # see above
         if (match := _TIME_OF_DAY_PATTERN.fullmatch(stripped)) is not None:
             return _resolve_time_of_day(match, local_now).timestamp()
-        return _parse_datetime(stripped, default_zone=zone).timestamp()
+        return _parse_datetime(stripped).timestamp()
     except (ValueError, OverflowError, OSError):
         raise ValueError(f"Invalid time {text!r}. Use a value such as {TIME_EXAMPLES}") from None
 
@@ -42,11 +42,10 @@ def _resolve_time_of_day(match: re.Match[str], now: datetime) -> datetime:
     return today if today <= now else today - timedelta(days=1)
 
 
-def _parse_datetime(text: str, default_zone: tzinfo | None) -> datetime:
+def _parse_datetime(text: str) -> datetime:
     if len(text) > MAX_DATETIME_CHARS:
         raise ValueError("too long for a date and a time")
-    parsed = datetime.fromisoformat(text)
-    return parsed if parsed.tzinfo is not None else parsed.replace(tzinfo=default_zone)
+    return datetime.fromisoformat(text)
 
 
 def format_log_stamp(timestamp: float) -> str:
@@ -57,9 +56,9 @@ def format_log_stamp(timestamp: float) -> str:
 class StampFormatter:
     """Formats the kubelet's stamps in one time zone. The conversion is cached for lines of the same minute."""
 
-    def __init__(self, *, utc: bool = False, zone: tzinfo | None = None) -> None:
-        """Create a formatter for UTC or for `zone`. The default is the local zone."""
-        self._zone = UTC if utc else zone
+    def __init__(self, *, utc: bool = False) -> None:
+        """Create a formatter for UTC or for the local zone."""
+        self._zone = UTC if utc else None
         self._minute = ""
         self._prefix = ""
         self._offset = ""

@@ -177,7 +177,7 @@ class MaintenanceService:
         for known in facts.values():
             snapshot = known.add_to(snapshot)
 
-        plan_nodes = partial(build_plan, snapshot, names, options, snapshot.timestamp, ensembles)
+        plan_nodes = partial(build_plan, snapshot, names, options, ensembles)
         # A plan for hundreds of nodes or pods can take seconds, during which the UI must respond.
         is_large = len(names) > NODE_BATCH_SIZE or len(snapshot.list_bound_pods()) > MAX_INLINE_PLAN_PODS
         plan = await asyncio.to_thread(plan_nodes) if is_large else plan_nodes()

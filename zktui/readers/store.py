@@ -30,7 +30,7 @@ from zktui.core.interfaces.deltas import (
     Upsert,
     WatchedObject,
 )
-from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, Pod, StatefulSet, VolumeClaim
+from zktui.core.kube.objects import DisruptionBudget, Node, Pod, StatefulSet
 from zktui.core.kube.owners import is_statefulset
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
@@ -59,10 +59,6 @@ class Store:
         self._nodes: tuple[Node, ...] | None = None
         """The sorted nodes, or None after a node has changed."""
         self._waiters: set[asyncio.Event] = set()
-
-    @property
-    def revision(self) -> int:
-        return self._revision
 
     def apply(self, batch: Batch) -> None:
         """Apply a batch atomically, so that readers see the state either before it or after it.
@@ -195,9 +191,6 @@ class Store:
             if merged.ensemble.key not in remote:
                 unresolved_groups += self._iter_unresolved_groups(merged)
 
-        groups = [group for view in views for group in view.ensemble.parts]
-        claims = cast(Iterable[VolumeClaim], self._get_objects(SourceKind.CLAIMS))
-        volumes = cast(Iterable[PersistentVolume], self._get_objects(SourceKind.VOLUMES))
         return ClusterView(
             revision=self._revision,
             at=now,
@@ -206,10 +199,7 @@ class Store:
             ensembles=views,
             nodes=self._get_sorted_nodes(),
             pods=tuple(member.pod for view in views for member in view.members),
-            statefulsets=tuple(group.statefulset for group in groups if group.controller is None),
             budgets=budgets,
-            claims={(claim.namespace, claim.name): claim for claim in claims},
-            volumes={volume.name: volume for volume in volumes},
             unresolved_groups=tuple(unresolved_groups),
             remote_parts=tuple(self._build_ensemble_view(part, ensembles, budgets, now) for part in remote.values()),
         )

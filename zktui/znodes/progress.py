@@ -64,13 +64,14 @@ class Progress:
 
 
 MAX_STREAM_BATCH = 5_000
+BATCH_INTERVAL = 0.1
 T = TypeVar("T")
 
 
 async def stream_batches(
-    threads: DaemonThreadPool, progress: Progress, make_iterator: Callable[[], Iterator[T]], interval: float = 0.1
+    threads: DaemonThreadPool, progress: Progress, make_iterator: Callable[[], Iterator[T]]
 ) -> AsyncGenerator[list[T]]:
-    """Yield the iterator's items in batches, about every `interval` seconds.
+    """Yield the iterator's items in batches, about every `BATCH_INTERVAL` seconds.
 
     The iterator runs in a thread, and only while a batch is awaited. Leaving the loop or being cancelled stops it
     through `progress.stop`. Its exceptions propagate.
@@ -79,7 +80,7 @@ async def stream_batches(
     exhausted = False
     try:
         while not exhausted:
-            batch, exhausted = await threads.run(partial(_take_batch, iterator, interval))
+            batch, exhausted = await threads.run(partial(_take_batch, iterator, BATCH_INTERVAL))
             if batch:
                 yield batch
     finally:

@@ -16,6 +16,10 @@ def get_pane(pilot: Pilot[None]) -> ChecksPane:
     return get_main_screen(pilot).query_one(ChecksPane)
 
 
+def is_checking(pilot: Pilot[None]) -> bool:
+    return get_pane(pilot)._active_run is not None
+
+
 def read_details(pilot: Pilot[None]) -> str:
     return get_pane(pilot).query_one(Page).text
 
@@ -33,7 +37,7 @@ async def run_checks_in_pane(
     world.inspector.report = report
     await open_checks_pane(pilot)
     await pilot.press("r")
-    await wait_until(pilot, lambda: bool(get_pane(pilot).results) and not get_pane(pilot).is_checking)
+    await wait_until(pilot, lambda: bool(get_pane(pilot).results) and not is_checking(pilot))
     if "showing only problems" in read_screen(pilot):
         await pilot.press("p", "home")
 

@@ -9,7 +9,7 @@ from textual.pilot import Pilot
 from textual.widgets import Static
 
 from tests.ui.checks import sample_reports
-from tests.ui.checks.driver import get_pane, open_checks_pane, read_details, run_checks_in_pane, select_row
+from tests.ui.checks.driver import get_pane, is_checking, open_checks_pane, read_details, run_checks_in_pane, select_row
 from tests.ui.fakes import FakeWorld
 from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.unit.operations.checks.builders import make_healthy_inventory
@@ -111,7 +111,7 @@ async def test_running_checks_show_elapsed_time_and_do_not_block_keys(world: Fak
         await pilot.press("1")
         await wait_until(pilot, lambda: not get_pane(pilot).display)
         world.inspector.gate.set()
-        await wait_until(pilot, lambda: not get_pane(pilot).is_checking)
+        await wait_until(pilot, lambda: not is_checking(pilot))
         await pilot.press("4")
         await wait_until(pilot, lambda: check_rows.format_ago(0) in read_status(pilot))
         world.clock.advance(90)
@@ -127,7 +127,7 @@ async def test_single_chapter_runs_alone_and_has_own_age(world: FakeWorld, sessi
         world.inspector.report = CheckReport("default", "zk", sample_reports.DISCOVERY)
         await select_row(pilot, "discovery.publish-not-ready")
         await pilot.press("c")
-        await wait_until(pilot, lambda: len(world.inspector.requests) == 2 and not get_pane(pilot).is_checking)
+        await wait_until(pilot, lambda: len(world.inspector.requests) == 2 and not is_checking(pilot))
         assert world.inspector.requests[1] == (Chapter.DISCOVERY,)
         ages = {row.uid: row.cells[2].text for row in get_pane(pilot).query_one(ChecksGrid).rows}
         assert (ages["chapter 2"], ages["chapter 3"]) == ("5m", "0s")
@@ -177,7 +177,7 @@ async def test_first_run_opens_on_the_worst_problem_and_later_ones_keep_the_view
         assert "identity.hostname" not in list_row_uids(pilot)
 
         await pilot.press("p", "r")
-        await wait_until(pilot, lambda: len(world.inspector.requests) == 2 and not get_pane(pilot).is_checking)
+        await wait_until(pilot, lambda: len(world.inspector.requests) == 2 and not is_checking(pilot))
         assert "identity.hostname" in list_row_uids(pilot)
 
 
@@ -272,9 +272,7 @@ async def test_palette_runs_all_checks_or_one_chapter(world: FakeWorld, session:
         assert len([title for title in commands if title.startswith("Run checks: ")]) == len(Chapter)
         commands["Run checks: 3 Discovery"].callback()
         await wait_until(pilot, lambda: world.inspector.requests == [(Chapter.DISCOVERY,)])
-        await wait_until(
-            pilot, lambda: get_pane(pilot).query_one(ChecksGrid).has_focus and not get_pane(pilot).is_checking
-        )
+        await wait_until(pilot, lambda: get_pane(pilot).query_one(ChecksGrid).has_focus and not is_checking(pilot))
         commands["Run all checks"].callback()
         await wait_until(pilot, lambda: world.inspector.requests == [(Chapter.DISCOVERY,), ()])
 
@@ -299,7 +297,7 @@ async def test_app_quits_cleanly_while_checks_are_running(world: FakeWorld, sess
         world.inspector.gate.clear()
         await open_checks_pane(pilot)
         await pilot.press("r")
-        await wait_until(pilot, lambda: get_pane(pilot).is_checking)
+        await wait_until(pilot, lambda: is_checking(pilot))
         await pilot.app.action_quit()
     assert pilot.app.return_code == 0
 
@@ -333,7 +331,7 @@ async def test_running_one_chapter_selects_it(world: FakeWorld, session: Session
     async with ZktuiApp(session).run_test(size=NARROW) as pilot:
         await run_checks_in_pane(pilot, world)
         get_pane(pilot).run_checks((Chapter.NODE_FAILURE,))
-        await wait_until(pilot, lambda: not get_pane(pilot).is_checking)
+        await wait_until(pilot, lambda: not is_checking(pilot))
         await wait_for_paint(pilot)
         grid = get_pane(pilot).query_one(ChecksGrid)
         assert grid.cursor_uid == check_rows.get_heading_uid(Chapter.NODE_FAILURE)

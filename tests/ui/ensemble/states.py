@@ -99,7 +99,7 @@ async def open_state(state, names, size, folder):
             await pilot.press("n", "down", "down")
         elif state == "details":
             await pilot.press("enter")
-            await wait_until(pilot, lambda: app.screen.query_one("Page").rows)
+            await wait_until(pilot, lambda: app.screen.query_one("Page").text)
         elif state == "confirmation":
             await app.push_screen(build_drain_dialog(names.nodes, confirmation=names.context, danger=True))
         await pilot.pause()

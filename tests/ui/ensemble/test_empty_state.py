@@ -90,7 +90,7 @@ async def test_ensembles_of_other_namespaces_are_listed_if_the_user_may_see_them
 
     async def list_statefulsets(namespace):
         requested.append(namespace)
-        statefulsets = elsewhere.store.get_view().statefulsets
+        statefulsets = elsewhere.list_objects(SourceKind.STATEFULSETS)
         return Success(statefulsets, 0.0) if may_list else Rejection(403, "Forbidden", "forbidden", 0.0)
 
     empty_world.store.apply(tuple(Reset(kind, (), NOW) for kind in (*API_SOURCES, SourceKind.OTHER_PODS)))

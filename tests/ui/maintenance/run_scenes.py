@@ -11,7 +11,7 @@ from msgspec.structs import asdict, replace
 
 from tests.real_names import ENSEMBLE
 from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld, make_node
-from tests.ui.helpers import join_rows
+from tests.ui.helpers import join_rows, shows_run
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.fake_service import FakeMaintenanceService, FakeServiceWizardDriver
 from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, SourceKind
@@ -120,7 +120,7 @@ async def open_run_screen(folder, engine, world, size=(80, 23), service=None, pr
         await wizard.wait_until(lambda: bool(app.short_names.groups))
         app.push_screen(screen)
         await wizard.wait_for_screen(RunScreen)
-        await wizard.wait_until(lambda: screen.painted_run is engine.run)
+        await wizard.wait_until(lambda: shows_run(screen, engine.run))
         yield wizard
 
 

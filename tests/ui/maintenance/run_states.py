@@ -115,7 +115,6 @@ def make_plan(options: Options | None = None, findings: tuple[Finding, ...] = ()
         ),
         options or Options(ignore_daemonsets=True),
         findings,
-        TIMESTAMP - 200,
         3,
         1,
         (

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.ui import fakes
-from tests.ui.helpers import list_notifications, read_screen
+from tests.ui.helpers import list_notifications, read_screen, shows_run
 from tests.ui.maintenance.driver import WIDE, WizardDriver
 from tests.ui.maintenance.simulated_store import sync_store
 from tests.unit.maintenance.sim.cluster import SimNode, SimPod
@@ -54,7 +54,7 @@ class SimulatedWizardDriver(WizardDriver):
         self.sync_store()
         screen = self.app.screen
         assert isinstance(screen, RunScreen)
-        await self.wait_until(lambda: screen.painted_run is self.engine.run)
+        await self.wait_until(lambda: shows_run(screen, self.engine.run))
 
     async def review_nodes(self, *nodes: str) -> None:
         """Select the nodes with keys and review them."""

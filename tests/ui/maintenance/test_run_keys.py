@@ -11,7 +11,7 @@ from textual import events
 
 from tests.real_names import GKE
 from tests.ui.fakes import make_node
-from tests.ui.helpers import list_notifications, read_screen
+from tests.ui.helpers import list_notifications, read_screen, shows_run
 from tests.ui.maintenance import run_states, work_states
 from tests.ui.maintenance.fake_service import FakeMaintenanceService
 from tests.ui.maintenance.run_scenes import add_nodes, get_pod, make_engine, make_world, open_run_screen, rename
@@ -42,7 +42,7 @@ def open_run(folder, run, names=None, **options):
 async def show_run(wizard, run):
     screen = next(screen for screen in wizard.app.screen_stack if isinstance(screen, RunScreen))
     wizard.engine.set_run(run)
-    await wizard.wait_until(lambda: screen.painted_run is run)
+    await wizard.wait_until(lambda: shows_run(screen, run))
 
 
 @pytest.mark.sweep(keep=1)

@@ -11,7 +11,7 @@ from rich.console import RenderableType
 from textual._compositor import LayoutUpdate
 from textual.screen import Screen
 
-from tests.ui.helpers import read_screen
+from tests.ui.helpers import read_screen, shows_run
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.driver import SMALL, WIDE
 from tests.ui.maintenance.fake_service import start_wizard
@@ -96,7 +96,7 @@ async def test_every_state_is_painted(tmp_path: Path, size: tuple[int, int]) -> 
         for name, make_run in run_states.STATES.items():
             run = make_run()
             wizard.engine.set_run(run)
-            await wizard.wait_until(lambda run=run: screen.painted_run is run)
+            await wizard.wait_until(lambda run=run: shows_run(screen, run))
             assert wizard.banner_label, name
             text = read_screen(wizard.pilot)
             assert all(part in text for part in (wizard.banner_label, "/3 up", "allowed", "┤", "node-3")), name
@@ -110,7 +110,7 @@ async def test_run_change_is_painted(tmp_path: Path) -> None:
         blocked = run_states.make_blocked_run(GateName.QUORUM)
         wizard.engine.journal.append(JournalEvent(0, 0.0, "gate", "quorum is blocked"))
         wizard.engine.set_run(blocked)
-        await wizard.wait_until(lambda: screen.painted_run is blocked)
+        await wizard.wait_until(lambda: shows_run(screen, blocked))
         assert wizard.banner_label == "BLOCKED"
         assert blocked.blocked_gates[0].remedy in wizard.read_page("now")
         assert wizard.read_page("journal").endswith("quorum is blocked")

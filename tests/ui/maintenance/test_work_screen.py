@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import NOW, TIMESTAMP
-from tests.ui.helpers import join_rows, read_screen
+from tests.ui.helpers import join_rows, read_screen, shows_run
 from tests.ui.maintenance import run_states, work_states
 from tests.ui.maintenance.fake_service import start_wizard
 from tests.ui.maintenance.run_scenes import build_view, read_details
@@ -45,7 +45,7 @@ async def open_run(folder, state):
 async def show_run(wizard, run):
     screen = next(screen for screen in wizard.app.screen_stack if isinstance(screen, RunScreen))
     wizard.engine.set_run(run)
-    await wizard.wait_until(lambda: screen.painted_run is run)
+    await wizard.wait_until(lambda: shows_run(screen, run))
 
 
 def read_dialog(wizard):

@@ -45,7 +45,7 @@ class FakeObjects:
             return self.pdb_rejection
         if not dry_run:
             self.applied.append(get_text(document, "metadata", "name"))
-        return Success(document, 0.0, 201)
+        return Success(document, 0.0)
 
 
 @pytest.fixture

@@ -100,7 +100,8 @@ class JumpingCluster(ChangingCluster):
 
     def remove_object(self, app):
         view = self.session.store.get_view()
-        kinds = {SourceKind.PODS: view.pods, SourceKind.NODES: view.nodes, SourceKind.STATEFULSETS: view.statefulsets}
+        statefulsets = self.world.list_objects(SourceKind.STATEFULSETS)
+        kinds = {SourceKind.PODS: view.pods, SourceKind.NODES: view.nodes, SourceKind.STATEFULSETS: statefulsets}
         kind = self.rng.choice(list(kinds))
         if kinds[kind]:
             self.world.remove(kind, self.rng.choice(kinds[kind]).uid)

@@ -419,7 +419,7 @@ def test_unknown_theme_raises_usage_error_listing_themes(world: FakeWorld, sessi
 
 @pytest.mark.slow
 async def test_selected_ensemble_is_kept_when_statefulset_is_recreated(world: FakeWorld, session: Session) -> None:
-    first = world.store.get_view().statefulsets[0]
+    first = world.list_objects(SourceKind.STATEFULSETS)[0]
     other = replace(first, name="zoo", uid="sts-zoo", selector=None)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         world.upsert(SourceKind.STATEFULSETS, other)

@@ -10,6 +10,7 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.ui.fakes import FakeWorld, make_node
+from tests.ui.helpers import wait_for_revision
 from zktui.core.cache.view import ClusterView
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.tui.support import repaint
@@ -22,8 +23,7 @@ async def run_painter(painter: Painter) -> AsyncGenerator[list[ClusterView]]:
     painter.subscribe(views.append)
     task = asyncio.create_task(painter.run())
     try:
-        async with asyncio.timeout(DEADLINE):
-            await painter.wait_for_revision(painter.view.revision)
+        await asyncio.sleep(0)  # The painter paints the current view as it starts.
         views.clear()
         yield views
     finally:
@@ -34,7 +34,7 @@ async def run_painter(painter: Painter) -> AsyncGenerator[list[ClusterView]]:
 async def test_new_subscriber_receives_current_view(world: FakeWorld) -> None:
     views: list[ClusterView] = []
     unsubscribe = Painter(world.store).subscribe(views.append)
-    assert [view.revision for view in views] == [world.store.revision]
+    assert [view.revision for view in views] == [world.store.get_view().revision]
     unsubscribe()
 
 
@@ -46,16 +46,16 @@ async def test_first_change_is_painted_immediately_and_burst_is_coalesced(
     painter = Painter(world.store)
     async with run_painter(painter) as views, asyncio.timeout(DEADLINE):
         world.upsert(SourceKind.NODES, make_node("node-1", unschedulable=True))
-        first = world.store.revision
-        await painter.wait_for_revision(first)
+        first = world.store.get_view().revision
+        await wait_for_revision(painter, first)
         assert [view.revision for view in views] == [first]
         for n in range(500):
             world.upsert(SourceKind.NODES, make_node("node-2", unschedulable=bool(n % 2)))
             if n % 100 == 0:
                 await asyncio.sleep(0)
-        await painter.wait_for_revision(world.store.revision)
+        await wait_for_revision(painter, world.store.get_view().revision)
         assert len(views) <= 3
-        assert views[-1].revision == world.store.revision
+        assert views[-1].revision == world.store.get_view().revision
 
 
 async def test_stale_reports_are_reevaluated_without_events(world: FakeWorld, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -67,7 +67,7 @@ async def test_stale_reports_are_reevaluated_without_events(world: FakeWorld, mo
         reevaluated = asyncio.Event()
         painter.subscribe(lambda view: reevaluated.set() if view.at >= world.clock.now() else None)
         await reevaluated.wait()
-        assert views[-1].revision == world.store.revision
+        assert views[-1].revision == world.store.get_view().revision
         assert views[-1].ensembles[0].quorum.serving == 0
 
 
@@ -86,11 +86,11 @@ async def test_subscriber_error_propagates_from_painter(world: FakeWorld) -> Non
         if view.revision > start:
             raise ZeroDivisionError
 
-    start = world.store.revision
+    start = world.store.get_view().revision
     painter.subscribe(fail_on_change)
     task = asyncio.create_task(painter.run())
     async with asyncio.timeout(DEADLINE):
-        await painter.wait_for_revision(start)
+        await asyncio.sleep(0)
         world.upsert(SourceKind.NODES, make_node("node-9"))
         with pytest.raises(ZeroDivisionError):
             await task

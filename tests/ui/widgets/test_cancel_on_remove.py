@@ -15,7 +15,7 @@ from textual.screen import Screen
 
 from tests.deadline import DEADLINE
 from tests.ui.fakes import FakeWorld, make_node
-from tests.ui.helpers import get_app, wait_for_paint, wait_until
+from tests.ui.helpers import get_app, read_screen, shows_run, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.logs import stream
@@ -103,7 +103,7 @@ async def test_run_screen_closes_cleanly_during_updates(session: Session, engine
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = RunScreen(session, engine)
         await pilot.app.push_screen(screen)
-        await wait_until(pilot, lambda: screen.painted_run is engine.run)
+        await wait_until(pilot, lambda: shows_run(screen, engine.run))
         await close_screen(pilot, screen, "enter", lambda: engine.set_run(run_states.make_ended_run(RunStatus.DONE)))
         assert isinstance(pilot.app.screen, MainScreen)
 
@@ -112,7 +112,7 @@ async def test_node_selection_closes_cleanly_during_updates(world: FakeWorld, se
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = SelectNodesScreen(session, world.key)
         await pilot.app.push_screen(screen)
-        await wait_until(pilot, lambda: screen.painted_revision >= 0)
+        await wait_until(pilot, lambda: "node-4" in read_screen(pilot))
         await close_screen(pilot, screen, "escape", make_node_toggler(world))
 
 

@@ -14,6 +14,7 @@ from textual.pilot import Pilot
 from textual.screen import Screen
 from textual.widget import Widget
 
+from tests.ui.checks.driver import is_checking
 from tests.ui.fakes import FakeWorld, make_node
 from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
@@ -202,7 +203,7 @@ async def test_crashed_checks_can_be_run_again(
         await wait_for_paint(pilot)
         await pilot.press("4", "r")
         await wait_until(pilot, lambda: bool(list_notices(pilot, ChecksPane)))
-        assert not pilot.app.screen.query_one(ChecksPane).is_checking
+        assert not is_checking(pilot)
         assert ChecksPane.ERROR_HINT in list_notices(pilot, ChecksPane)[0]
         failure.enabled = False
         await pilot.press("r")

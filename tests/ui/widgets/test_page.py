@@ -86,11 +86,3 @@ async def test_style_change_alone_updates_line() -> None:
         plain = app.page.render_line(0)
         app.page.show([build_row([Span("same", Tone.STRONG)])])
         assert app.page.render_line(0) != plain
-
-
-async def test_focused_row_is_kept_in_view() -> None:
-    app = PageApp()
-    async with app.run_test(size=(20, 6)) as pilot:
-        app.page.show([build_row(f"line {n}", focus=n == 40) for n in range(60)])
-        await pilot.pause()
-        assert "line 40" in read_lines(app.page)

@@ -40,7 +40,7 @@ class GridApp(App[None]):
         self.moved.append(event.uid)
 
     def on_grid_marks_changed(self, event: Grid.MarksChanged) -> None:
-        self.marked.append(event.uids)
+        self.marked.append(event.grid.marks)
 
 
 # -- columns

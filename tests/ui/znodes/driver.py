@@ -19,7 +19,7 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.znodes import edit
 from zktui.tui.znodes.pane import ZnodePane
 from zktui.tui.znodes.tree import ZnodeTree
-from zktui.tui.znodes.value import DataView
+from zktui.tui.znodes.value import LAYOUT_WORKER, DataView
 
 
 class ZnodePaneDriver:
@@ -57,11 +57,20 @@ class ZnodePaneDriver:
     def get_title(self, side: str) -> str:
         return get_border_title(self.pane.query_one(f"#znode-{side}"))
 
+    def read_notice(self) -> str:
+        """Return the message that the data view shows in place of a document."""
+        return "\n".join(read_lines(self.data_view)).strip()
+
+    def _is_busy(self) -> bool:
+        pane = self.pane
+        is_preparing = any(worker.group == LAYOUT_WORKER and not worker.is_finished for worker in pane.workers)
+        return pane._debounce_timer is not None or bool(pane._controller._tasks) or is_preparing
+
     async def wait_for_idle(self, pilot: Pilot[None]) -> None:
         """Wait until no read is in progress or pending."""
         for _ in range(2):
             await pilot.pause()
-            await wait_until(lambda: not self.pane.is_busy, "all reads to finish")
+            await wait_until(lambda: not self._is_busy(), "all reads to finish")
 
     async def press(self, pilot: Pilot[None], *keys: str) -> None:
         for key in keys:

@@ -114,11 +114,11 @@ async def test_previous_value_is_not_shown_while_next_znode_loads(world: FakeWor
         await driver.press(pilot, "down")
         world.znodes.gate.clear()
         await pilot.press("down")
-        await wait_until(lambda: driver.data_view.notice == "Reading…", "the loading notice")
+        await wait_until(lambda: driver.read_notice() == "Reading…", "the loading notice")
         assert driver.get_title("data") == "/b"
         world.poll(ServerMode.UNREACHABLE, ServerMode.UNREACHABLE, ServerMode.UNREACHABLE)
         driver.show()
-        assert driver.data_view.notice.startswith("⚠ No member")
+        assert driver.read_notice().startswith("⚠ No member")
         world.znodes.gate.set()
         await driver.wait_for_idle(pilot)
         assert read_lines(driver.data_view)[0] == " other"
@@ -151,7 +151,7 @@ async def test_loading_notice_does_not_outlast_its_ensemble(world, session):
         driver.pane.show(None)
         await asyncio.sleep(SELECT_DEBOUNCE + 2 * LOADING_DELAY)
 
-        assert driver.data_view.notice == "No ensemble to browse."
+        assert driver.read_notice() == "No ensemble to browse."
 
 
 async def test_selected_znode_does_not_wait_for_background_reads(world: FakeWorld, session: Session) -> None:
@@ -243,7 +243,7 @@ async def test_large_json_value_is_formatted_completely(world: FakeWorld, sessio
     async with open_znode_pane(world, session) as (driver, pilot):
         await driver.press(pilot, "down")
         assert driver.get_title("data").startswith("/long · json · v0")
-        assert len(driver.data_view.rows) == 9_000 * 4 + 2
+        assert driver.data_view.virtual_size.height == 9_000 * 4 + 2
 
 
 async def test_value_is_saved_only_to_new_private_file(world: FakeWorld, session: Session, tmp_path: Path) -> None:

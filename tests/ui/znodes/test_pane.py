@@ -66,9 +66,9 @@ async def test_null_data_is_distinguished_from_empty(world: FakeWorld, session: 
     world.znodes.data |= {"/empty": b"", "/null": None}
     async with open_znode_pane(world, session) as (driver, pilot):
         await driver.press(pilot, "down")
-        assert (driver.get_title("data"), driver.data_view.notice) == ("/empty · v0 · 0 B", "No data: 0 bytes.")
+        assert (driver.get_title("data"), driver.read_notice()) == ("/empty · v0 · 0 B", "No data: 0 bytes.")
         await driver.press(pilot, "down")
-        assert (driver.get_title("data"), driver.data_view.notice) == ("/null · v0 · null", "No data (null).")
+        assert (driver.get_title("data"), driver.read_notice()) == ("/null · v0 · null", "No data (null).")
         await driver.press(pilot, "s")
         assert any(
             row.split() == ["dataLength", "0", "B,", "no", "data", "(null)"] for row in read_lines(driver.data_view)
@@ -146,11 +146,11 @@ async def test_error_is_shown_in_tree_and_r_retries(world: FakeWorld, session: S
         world.znodes.errors["/brokers"] = BrowserError("not permitted: /brokers")
         await driver.press(pilot, "down", "right")
         assert driver.read_rows()[2] == "    ⚠ not permitted: /brokers (press r to retry)"
-        assert driver.data_view.notice == "⚠ not permitted: /brokers"
+        assert driver.read_notice() == "⚠ not permitted: /brokers"
         world.znodes.errors.clear()
         await driver.press(pilot, "r")
         assert driver.read_rows()[2] == "    ▸ ids (2)"
-        assert driver.data_view.notice == "No data: 0 bytes."
+        assert driver.read_notice() == "No data: 0 bytes."
 
 
 async def test_refresh_shows_changes_and_keeps_cursor_on_its_znode(world: FakeWorld, session: Session) -> None:
@@ -222,14 +222,14 @@ async def test_session_is_reopened_on_current_pods_only_after_failure(
         world.znodes.errors["/a"] = BrowserError("no member serves")
         await driver.press(pilot, "r")
         assert opened_uids[1:] == [{"uid-second", "uid-zk-1", "uid-zk-2"}]
-        assert driver.data_view.notice == "⚠ no member serves"
+        assert driver.read_notice() == "⚠ no member serves"
 
 
 async def test_nothing_is_read_until_member_is_serving(world: FakeWorld, session: Session) -> None:
     world.poll(ServerMode.LOOKING, ServerMode.LOOKING, ServerMode.UNREACHABLE)
     async with open_znode_pane(world, session, "/a") as (driver, pilot):
         assert world.znodes.listed_paths == []
-        assert driver.data_view.notice.startswith("Waiting")
+        assert driver.read_notice().startswith("Waiting")
         world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
         driver.show()
         await driver.wait_for_idle(pilot)
@@ -257,7 +257,7 @@ async def test_switching_ensemble_resets_tree(world: FakeWorld, session: Session
         await driver.press(pilot, "down", "right")
         driver.pane.show(None)
         await driver.wait_for_idle(pilot)
-        assert "ensemble" in driver.data_view.notice
+        assert "ensemble" in driver.read_notice()
         assert driver.tree.cursor == "/"
         assert driver.read_rows() == ["▾ /"]
         driver.show()
@@ -289,9 +289,9 @@ async def test_hex_dump_adapts_to_width(world: FakeWorld, session: Session) -> N
     world.znodes.put("/blob", bytes(range(32)))
     async with open_znode_pane(world, session, size=(130, 20)) as (driver, pilot):
         await driver.press(pilot, "down")
-        assert len(driver.data_view.rows) == 2
+        assert driver.data_view.virtual_size.height == 2
         await pilot.resize_terminal(80, 20)
-        await wait_until(lambda: len(driver.data_view.rows) == 4, "a narrower hex dump")
+        await wait_until(lambda: driver.data_view.virtual_size.height == 4, "a narrower hex dump")
 
 
 async def test_recheck_of_unchanged_znodes_does_not_repaint(

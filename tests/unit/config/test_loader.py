@@ -113,9 +113,12 @@ def test_crlf_and_byte_order_mark_are_accepted(tmp_path: Path) -> None:
 
 def test_config_path_follows_absolute_xdg_config_home(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/me")
-    assert get_config_path({}) == Path("/home/me/.config/zktui/config.toml")
-    assert get_config_path({"XDG_CONFIG_HOME": "/etc/x"}) == Path("/etc/x/zktui/config.toml")
-    assert get_config_path({"XDG_CONFIG_HOME": "relative"}) == Path("/home/me/.config/zktui/config.toml")
+    monkeypatch.delenv("XDG_CONFIG_HOME", raising=False)
+    assert get_config_path() == Path("/home/me/.config/zktui/config.toml")
+    monkeypatch.setenv("XDG_CONFIG_HOME", "/etc/x")
+    assert get_config_path() == Path("/etc/x/zktui/config.toml")
+    monkeypatch.setenv("XDG_CONFIG_HOME", "relative")
+    assert get_config_path() == Path("/home/me/.config/zktui/config.toml")
 
 
 @pytest.mark.parametrize("seed", range(200))

@@ -180,7 +180,7 @@ async def test_recreated_pod_is_followed_under_new_uid_with_marker(harness: Feed
     pending = replace(zk1, uid="uid-new", phase="Pending", node="node-4")
     harness.watch(zk0, pending, zk2)
     await harness.advance(RECONNECT_BACKOFF[-1])
-    assert harness.feed.followed_uids == {zk0.uid, zk2.uid}, "a pending pod is not followed"
+    assert pending.uid not in harness.world.logs.open_streams, "a pending pod is not followed"
     running = replace(pending, phase="Running")
     harness.watch(zk0, running, zk2)
     harness.world.logs.write(running.key, "hello again")
@@ -191,7 +191,9 @@ async def test_recreated_pod_is_followed_under_new_uid_with_marker(harness: Feed
     assert (recreated.marker, recreated.uid) == (True, "uid-new") and "node-4" in recreated.text
     followed_from_start = [key.uid for key, cursor in harness.world.logs.follow_calls if cursor is None]
     assert followed_from_start == [zk0.uid, zk1.uid, zk2.uid, "uid-new"]
-    assert harness.feed.followed_uids == {zk0.uid, "uid-new", zk2.uid}
+    await harness.advance(stream.REMOVED_POD_TIMEOUT + 1)
+    harness.watch(zk0, running, zk2)
+    await wait_until(lambda: harness.world.logs.open_streams == [zk0.uid, zk2.uid, "uid-new"])
 
 
 async def test_container_restart_adds_one_marker(harness: FeedHarness) -> None:

@@ -6,7 +6,9 @@ import os
 import random
 import re
 import time
-from datetime import UTC, datetime, timedelta, timezone
+from collections.abc import Generator
+from contextlib import contextmanager
+from datetime import UTC, datetime
 from unittest import mock
 
 import pytest
@@ -14,6 +16,16 @@ import pytest
 from zktui.logs.timestamps import TIME_EXAMPLES, StampFormatter, format_log_stamp, parse_time
 
 NOW = datetime(2026, 9, 21, 14, 13, 20, tzinfo=UTC).timestamp()
+
+
+@contextmanager
+def local_zone(name: str) -> Generator[None]:
+    try:
+        with mock.patch.dict(os.environ, TZ=name):
+            time.tzset()
+            yield
+    finally:
+        time.tzset()
 
 
 @pytest.mark.parametrize(
@@ -32,13 +44,14 @@ NOW = datetime(2026, 9, 21, 14, 13, 20, tzinfo=UTC).timestamp()
     ],
 )
 def test_parse_time_accepts_relative_and_absolute_times(text: str, expected: str) -> None:
-    assert parse_time(text, NOW, UTC) == datetime.fromisoformat(f"{expected}+00:00").timestamp()
+    with local_zone("UTC"):
+        assert parse_time(text, NOW) == datetime.fromisoformat(f"{expected}+00:00").timestamp()
 
 
 @pytest.mark.parametrize("text", ["", "soon", "25:00", "14:60", "2026-13-01T00:00Z", "5", "m", "\x1b[2J", "1" * 50])
 def test_parse_time_rejects_invalid_input(text: str) -> None:
     with pytest.raises(ValueError, match=re.escape(TIME_EXAMPLES)):
-        parse_time(text, NOW, UTC)
+        parse_time(text, NOW)
 
 
 def test_log_stamps_round_trip() -> None:
@@ -54,14 +67,10 @@ def test_formatter_shows_kubelet_stamps_in_its_zone() -> None:
     assert formatter.format("2026-09-21T14:13:20Z") == "2026-09-21T14:13:20.000Z"
     assert formatter.format("2026-09-21T14:13:20.5Z") == "2026-09-21T14:13:20.500Z"
     assert formatter.format("") == formatter.format("nonsense") == ""
-    zoned = StampFormatter(zone=timezone(timedelta(hours=5, minutes=30)))
-    assert zoned.format("2026-09-21T20:13:20.5Z") == "2026-09-22T01:43:20.500+05:30"
+    with local_zone("IST-5:30"):
+        assert StampFormatter().format("2026-09-21T20:13:20.5Z") == "2026-09-22T01:43:20.500+05:30"
 
 
 def test_local_time_has_the_offset_of_its_own_date():
-    try:
-        with mock.patch.dict(os.environ, TZ="CET-1CEST,M3.5.0,M10.5.0/3"):
-            time.tzset()
-            assert parse_time("2026-01-15T12:00", NOW) == datetime(2026, 1, 15, 11, tzinfo=UTC).timestamp()
-    finally:
-        time.tzset()
+    with local_zone("CET-1CEST,M3.5.0,M10.5.0/3"):
+        assert parse_time("2026-01-15T12:00", NOW) == datetime(2026, 1, 15, 11, tzinfo=UTC).timestamp()

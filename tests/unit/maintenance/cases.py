@@ -263,7 +263,7 @@ class Case:
     def context(self):
         members = (self.planned,) if self.planned else ()
         node_plans = tuple(NodePlan(n.name, n.uid, False, members, ()) for n in self.node_runs)
-        plan = Plan((self.ensemble.key,), node_plans, self.options, (), TIMESTAMP, evictions=1, elections=9)
+        plan = Plan((self.ensemble.key,), node_plans, self.options, (), evictions=1, elections=9)
         run = replace(Run(RUN_ID, plan, RunStatus.RUNNING, self.node_runs, started_at=NOW - 100), **self.run_fields)
         state = replace(INITIAL_STATE, run=run, ensembles=(self.ensemble,), snapshot=self.snapshot, scope=self.scope)
         return StepContext(replace(state, **self.state_fields), NOW)
@@ -319,7 +319,7 @@ def plan_drain(case, *nodes):
     case = case.read("leases", ABSENT)
     for node in nodes:
         case = case.at(name=node)
-    return build_plan(case.snapshot, nodes, case.options, TIMESTAMP, (case.ensemble,))
+    return build_plan(case.snapshot, nodes, case.options, (case.ensemble,))
 
 
 def with_revision(case, name, revision):

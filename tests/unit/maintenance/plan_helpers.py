@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tests.real_names import ENSEMBLE
 from tests.unit.maintenance.schedules.runner import read_snapshot
-from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
+from tests.unit.maintenance.sim.cluster import NAMESPACE, SimWorld
 from zktui.core.kube.objects import DisruptionBudget, Taint
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import FindingLevel, Plan
@@ -75,7 +75,7 @@ def make_drain_plan(
             **{n: Observation(0, absent=True) for n in node_names if n not in snapshot.target_nodes},
         },
     )
-    return build_plan(snapshot, node_names, options, EPOCH, (ensemble,))
+    return build_plan(snapshot, node_names, options, (ensemble,))
 
 
 def edit_members(world: SimWorld, change: Callable[[Any], Any]) -> SnapshotEdit:

@@ -76,7 +76,7 @@ def test_view_is_built_once_per_revision_and_is_immutable() -> None:
     assert len(before.nodes) == 3
     assert len(after.nodes) == 4
     store.apply(())
-    assert store.revision == after.revision
+    assert store.get_view() is after
 
 
 def test_recreated_pod_does_not_inherit_old_report() -> None:

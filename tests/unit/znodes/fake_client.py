@@ -58,7 +58,6 @@ class FakeZnodeClient:
         self.member_name = "zk-0"
         self.chroot = ""
         self.is_read_only = False
-        self.session_id = SESSION_ID
         self.is_alive = True
         self.nodes = {"/": StoredZnode(b"", OPEN_ACL, Stat())}
         self.children: dict[str, set[str]] = {"/": set()}

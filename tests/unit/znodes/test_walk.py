@@ -117,11 +117,12 @@ def test_progress_limits_rate_and_stops_walk() -> None:
         list(walker)
 
 
-async def test_closing_batch_stream_stops_walk() -> None:
+async def test_closing_batch_stream_stops_walk(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("zktui.znodes.progress.BATCH_INTERVAL", 0)
     client, threads, progress = make_random_tree(2, 300), DaemonThreadPool("test", 1), Progress(1000)
-    znodes = [znode async for batch in stream_batches(threads, progress, lambda: walk(client), 0) for znode in batch]
+    znodes = [znode async for batch in stream_batches(threads, progress, lambda: walk(client)) for znode in batch]
     assert len(znodes) == 300
-    batches = stream_batches(threads, progress := Progress(1000), lambda: walk(client, "/", progress), 0)
+    batches = stream_batches(threads, progress := Progress(1000), lambda: walk(client, "/", progress))
     async for _ in batches:
         break
     await batches.aclose()

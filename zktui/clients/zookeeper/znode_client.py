@@ -90,11 +90,6 @@ class SessionClient:
         return self._session.current.is_read_only
 
     @property
-    def session_id(self) -> int:
-        session_id = self._session.current.id
-        return session_id[0] if session_id is not None else 0
-
-    @property
     def is_alive(self) -> bool:
         return self._session.is_alive
 

@@ -10,7 +10,7 @@ from msgspec import Struct
 from zktui.core.advice.crowding import CrowdedNode, find_crowded_nodes
 from zktui.core.discovery.remote_voters import RemoteVoter
 from zktui.core.interfaces.deltas import SourceKind
-from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, Pod, StatefulSet, VolumeClaim
+from zktui.core.kube.objects import DisruptionBudget, Node, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import QuorumStatus, describe_voter_conflicts
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey, Member
@@ -82,11 +82,7 @@ class ClusterView(Struct, frozen=True):
     """The nodes, sorted by name."""
     pods: tuple[Pod, ...]
     """The pods of the ensembles only."""
-    statefulsets: tuple[StatefulSet, ...]
     budgets: tuple[DisruptionBudget, ...]
-    claims: Mapping[tuple[str, str], VolumeClaim]
-    """The PVCs, by (namespace, name)."""
-    volumes: Mapping[str, PersistentVolume]
     unresolved_groups: OwnerGroupPods = ()
     """Owner groups that are filtered out, but may still report that they belong to a selected ensemble."""
     remote_parts: tuple[EnsembleView, ...] = ()

@@ -14,7 +14,6 @@ class Success(Struct, Generic[T_co], frozen=True):
 
     value: T_co
     at: float
-    code: int = 200
     warnings: tuple[str, ...] = ()
 
 

@@ -232,11 +232,6 @@ class ZnodeClient(Protocol):
         ...
 
     @property
-    def session_id(self) -> int:
-        """The session id, which is the ephemeralOwner of the ephemeral znodes that this session creates."""
-        ...
-
-    @property
     def is_alive(self) -> bool: ...
 
     def read(

@@ -104,12 +104,6 @@ class ExcerptStream:
                 self._is_in_key = "-----END" not in line.text
 
 
-def list_excerpts(lines: Sequence[LogLine]) -> list[Excerpt]:
-    """Return an excerpt for each event, except for polls and announcements of the exit."""
-    stream = ExcerptStream()
-    return [*stream.feed(lines), *stream.finish()]
-
-
 def _find_last_event(lines: Sequence[LogLine]) -> int:
     """Return the index of the last line with a header. Output without headers is held back only up to a limit."""
     earliest = max(0, len(lines) - MAX_EVENT_LINES)

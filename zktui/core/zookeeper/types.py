@@ -84,8 +84,6 @@ class MemberDetail(Struct, frozen=True):
     watches: int | None = None
     ephemerals: int | None = None
     data_bytes: int | None = None
-    min_session_timeout: int | None = None
-    """The minSessionTimeout in milliseconds."""
     quorum_size: int | None = None
     """The number of voters in this server's voter view."""
     znodes: int | None = None

@@ -134,10 +134,10 @@ class ApiServer:
         """The server's self-signed certificate."""
         return self._certificate
 
-    def build_kubeconfig(self, context: str = DEMO_NAME, namespace: str = "default") -> JsonObject:
+    def build_kubeconfig(self, context: str = DEMO_NAME) -> JsonObject:
         """Build a kubeconfig with one context for this server."""
         cluster = {"server": self.url, "certificate-authority-data": self._certificate.to_base64()}
-        context_entry = {"cluster": DEMO_NAME, "user": DEMO_NAME, "namespace": namespace}
+        context_entry = {"cluster": DEMO_NAME, "user": DEMO_NAME, "namespace": "default"}
         return {
             "apiVersion": "v1",
             "kind": "Config",

@@ -26,10 +26,9 @@ def format_rfc3339_nano(nanoseconds: int) -> str:
 class ContainerLog:
     """The log of one run of a container. Timestamps increase strictly, even if the clock is set back."""
 
-    def __init__(self, path: Path, max_bytes: int = MAX_LOG_BYTES) -> None:
+    def __init__(self, path: Path) -> None:
         self._path = path
         self._rotated_path = path.with_suffix(".older")
-        self._max_bytes = max_bytes
         path.parent.mkdir(parents=True, exist_ok=True)
         self._file = path.open("ab", buffering=0)
         self._size = self._file.tell()
@@ -41,7 +40,7 @@ class ContainerLog:
     def append(self, line: bytes) -> None:
         """Append one line, given without its newline. As on a real node, the line is lost if the disk is full."""
         self._last_timestamp = max(time.time_ns(), self._last_timestamp + 1)
-        if self._size > self._max_bytes:
+        if self._size > MAX_LOG_BYTES:
             self.rotate()
         entry = format_rfc3339_nano(self._last_timestamp).encode() + b" " + line + b"\n"
         with contextlib.suppress(OSError):

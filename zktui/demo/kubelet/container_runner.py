@@ -117,7 +117,6 @@ class ContainerRunner:
         self.previous_log: ContainerLog | None = None
         """The log of the container in `lastState`. During CrashLoopBackOff, this is the same as `log`."""
         self.container: RunningContainer | None = None
-        self.done = False
 
     @property
     def name(self) -> str:
@@ -175,7 +174,6 @@ class ContainerRunner:
             else:
                 backoff = min(max(backoff * 2, INITIAL_BACKOFF), MAX_BACKOFF)
 
-        self.done = True
         self._on_status_change()
 
     async def _wait_for_power(self) -> bool:

@@ -248,7 +248,3 @@ class Kubelet:
             return self.get_main_container(namespace, get_name(pod)).server is not None
         except ApiError:
             return False
-
-    def get_pid(self, namespace: str, pod: str) -> int:
-        """Return the PID of the pod's main container. Raise an `ApiError` if it is not running."""
-        return self.get_main_container(namespace, pod).main_process.pid

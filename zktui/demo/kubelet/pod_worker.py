@@ -56,10 +56,6 @@ class PodWorker:
         if on:
             self._sync_status()
 
-    @property
-    def ip(self) -> str:
-        return self._ip
-
     async def _wait_for_mounts(self) -> bool:
         """Mount the volumes and set up the network, retrying on failure. Return False if the pod is deleted first."""
         self._sync_status()

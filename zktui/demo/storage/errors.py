@@ -118,9 +118,9 @@ def new_path_not_found() -> ApiError:
     return ApiError(404, "NotFound", "the server could not find the requested resource", {})
 
 
-def new_path_forbidden(user: str, path: str, verb: str = "get") -> ApiError:
+def new_path_forbidden(user: str, path: str) -> ApiError:
     """Return a 403 for a non-resource path."""
-    return ApiError(403, "Forbidden", f'forbidden: User "{user}" cannot {verb} path "{path}"', {})
+    return ApiError(403, "Forbidden", f'forbidden: User "{user}" cannot get path "{path}"', {})
 
 
 def new_impersonation_forbidden(user: str, impersonated: str) -> ApiError:

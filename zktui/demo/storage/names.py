@@ -5,13 +5,14 @@ from __future__ import annotations
 import re
 import secrets
 
+SUFFIX_LENGTH = 5
 NAME_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 """The characters of generated names. As in Kubernetes, there are no vowels, so that no words can form."""
 
 
-def generate_suffix(length: int = 5) -> str:
+def generate_suffix() -> str:
     """Return a random suffix for a generated name."""
-    return "".join(secrets.choice(NAME_ALPHABET) for _ in range(length))
+    return "".join(secrets.choice(NAME_ALPHABET) for _ in range(SUFFIX_LENGTH))
 
 
 def parse_ordinal(set_name: str, pod_name: str) -> int:

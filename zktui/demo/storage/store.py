@@ -42,7 +42,7 @@ from zktui.demo.storage.unstructured import (
     is_terminating,
 )
 from zktui.demo.storage.validation import check_identity, check_shape, validate_create, validate_update
-from zktui.demo.storage.watch_history import DEFAULT_HISTORY_SIZE, ChangeCallback, StoreChange, WatchHistory
+from zktui.demo.storage.watch_history import ChangeCallback, StoreChange, WatchHistory
 
 RESOURCES_WITH_GENERATION = frozenset(
     {
@@ -85,9 +85,9 @@ class ObjectStore:
     cluster-scoped resources. Rejections raise `ApiError`.
     """
 
-    def __init__(self, *, history_size: int = DEFAULT_HISTORY_SIZE) -> None:
+    def __init__(self) -> None:
         self._objects: dict[str, dict[tuple[str, str], JsonObject]] = {key: {} for key in RESOURCES_BY_KEY}
-        self.history = WatchHistory(history_size)
+        self.history = WatchHistory()
 
     # -- reading ---------------------------------------------------------------------------------------
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from zktui.demo.storage import errors
 from zktui.demo.storage.unstructured import JsonObject, get_name, get_namespace
 
-DEFAULT_HISTORY_SIZE = 4096
+HISTORY_SIZE = 4096
 """The number of changes that are retained. Older ones are dropped, as after an etcd compaction."""
 
 
@@ -33,8 +33,8 @@ ChangeCallback = Callable[[str, str, JsonObject], None]
 class WatchHistory:
     """The recent changes. Their resourceVersions are consecutive integers, so a change can be found by position."""
 
-    def __init__(self, size: int = DEFAULT_HISTORY_SIZE) -> None:
-        self._changes: deque[StoreChange] = deque(maxlen=size)
+    def __init__(self) -> None:
+        self._changes: deque[StoreChange] = deque(maxlen=HISTORY_SIZE)
         self._version = 1
         self._callbacks: list[ChangeCallback] = []
         self._waiters: set[asyncio.Event] = set()

@@ -13,7 +13,7 @@ from typing import cast
 
 from msgspec import to_builtins
 
-from zktui.core.interfaces import ClientProbe, Clock, EventRecorder, EventSpec, ProbeSummary, Rejection, Success
+from zktui.core.interfaces import ClientProbe, EventRecorder, EventSpec, ProbeSummary, Rejection, Success
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.kube_events import build_events
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
@@ -31,12 +31,10 @@ class RunRecorder:
 
     def __init__(
         self,
-        clock: Clock,
         append: Callable[[JournalEvent], object],
         probe: ClientProbe | None = None,
         event_recorder: EventRecorder | None = None,
     ) -> None:
-        self._clock = clock
         self._append = append
         self._probe = probe
         self._event_recorder = event_recorder

@@ -157,7 +157,7 @@ class Engine:
         self._member_client = members
         self._clock = clock
         self._journal = journal
-        self._recorder = RunRecorder(clock, self._append, probe, event_recorder)
+        self._recorder = RunRecorder(self._append, probe, event_recorder)
         self._sessions = sessions or RunSessions(state, members, clock)
         self._finish_task: asyncio.Task[None] | None = None
         self._timeline = BudgetTimeline()

@@ -1,6 +1,6 @@
 """The immutable parts of a plan: findings, placements, gates, steps, and the actions that they offer.
 
-Times named `at` and `closed_since` are monotonic seconds. `timestamp` is seconds since the epoch.
+Times named `at` and `closed_since` are monotonic seconds.
 """
 
 from __future__ import annotations
@@ -220,10 +220,6 @@ class NodePlan(Struct, frozen=True):
         """Whether the node's pods could be read. Only then does an empty `members` mean that it has none."""
         return all(finding.code not in ("pods-unknown", "node-unknown") for finding in self.findings)
 
-    @property
-    def has_leader(self) -> bool:
-        return any(member.mode is ServerMode.LEADER for member in self.members)
-
 
 class PlanStepKind(enum.StrEnum):
     CORDON = "cordon"
@@ -287,7 +283,6 @@ class Plan(Struct, frozen=True):
     nodes: tuple[NodePlan, ...]
     options: Options
     findings: tuple[Finding, ...]
-    timestamp: float
     evictions: int
     """The number of member evictions that this order needs."""
     elections: int

@@ -65,7 +65,7 @@ _MAX_COUNTED_SAVINGS = 10
 
 
 def build_plan(
-    snapshot: ClusterSnapshot, names: Sequence[str], options: Options, timestamp: float, ensembles: Sequence[Ensemble]
+    snapshot: ClusterSnapshot, names: Sequence[str], options: Options, ensembles: Sequence[Ensemble]
 ) -> Plan:
     """Plan the drain of the named nodes. Anything that forbids it becomes a STOP finding, and nothing is raised.
 
@@ -78,9 +78,7 @@ def build_plan(
         selections = {name: classify_pods(snapshot, name, ensembles, options) for name in requested}
     except ValueError as error:
         stop = Finding(FindingLevel.STOP, f"--pod-selector: {error}", code="selector")
-        return Plan(
-            ensembles=(), nodes=(), options=options, findings=(stop,), timestamp=timestamp, evictions=0, elections=0
-        )
+        return Plan(ensembles=(), nodes=(), options=options, findings=(stop,), evictions=0, elections=0)
 
     affected_keys = {ensemble.key for selection in selections.values() for ensemble, _, _ in selection.members}
     plan_ensembles = tuple(ensemble for ensemble in ensembles if ensemble.key in affected_keys) or tuple(ensembles)
@@ -120,7 +118,6 @@ def build_plan(
         nodes=nodes,
         options=options,
         findings=tuple(findings),
-        timestamp=timestamp,
         evictions=len(simulation.evicted),
         elections=count_elections(snapshot, plan_ensembles, simulation.evicted),
         order_reasons=tuple(describe_order_reason(reason, moves_once=moves_once) for reason in order.reasons),

@@ -301,9 +301,9 @@ def merge_plan(record: LeaseRecord, new_plan: Plan, nodes: Sequence[NodeRun]) ->
     return replace(new_plan, ensembles=keys, nodes=tuple(node_plans), options=record.options)
 
 
-def build_empty_plan(options: Options, timestamp: float) -> Plan:
+def build_empty_plan(options: Options) -> Plan:
     """Return the plan for a run that is resumed only to be ended."""
-    return Plan(ensembles=(), nodes=(), options=options, findings=(), timestamp=timestamp, evictions=0, elections=0)
+    return Plan(ensembles=(), nodes=(), options=options, findings=(), evictions=0, elections=0)
 
 
 def list_remaining_nodes(record: LeaseRecord) -> tuple[str, ...]:

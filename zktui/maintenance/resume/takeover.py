@@ -249,9 +249,7 @@ class RunLoader:
 
         ensembles = tuple(ensemble.with_timing(snapshot.get_config(ensemble)) for ensemble in ensembles)
         existing = tuple(name for name in names if not snapshot.target_nodes[name].absent)
-        new_plan = build_plan(
-            _without_own_cordons(snapshot, record.run_id), existing, record.options, snapshot.timestamp, ensembles
-        )
+        new_plan = build_plan(_without_own_cordons(snapshot, record.run_id), existing, record.options, ensembles)
         return ResumeInput(ensembles, snapshot, new_plan, holder="", now=snapshot.at)
 
     def _mark_new_command(self, record: LeaseRecord, node: NodeRun, stored: ExecCommand | None) -> NodeRun:
@@ -281,7 +279,7 @@ class RunLoader:
         leases = await self._read_leases({part.namespace for ensemble in ensembles for part in ensemble.parts})
 
         snapshot = ClusterSnapshot(now, self._clock.timestamp(), nodes=nodes)
-        new_plan = build_empty_plan(record.options, snapshot.timestamp)
+        new_plan = build_empty_plan(record.options)
         inputs = ResumeInput(ensembles, snapshot, new_plan, holder="", now=now, abandoning=True)
         return self._build_state(run, record, inputs, leases)
 

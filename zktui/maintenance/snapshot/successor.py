@@ -48,7 +48,11 @@ class Templates(Struct, frozen=True):
         return cls(statefulsets, snapshot.revisions)
 
     def build_successor(self, pod: Pod) -> Pod:
-        """Do what the function `build_successor` does, without indexing the snapshot again."""
+        """Return the pod with the labels, scheduling rules and requests of its replacement, or itself if none differs.
+
+        It keeps its identity, its node and its volumes, but `spec.claims` has only the PVCs that outlive it. A pod that
+        waits for a node is scheduled as it is. The result is its own successor.
+        """
         if _awaits_scheduling(pod):
             return pod
 
@@ -92,15 +96,6 @@ class Templates(Struct, frozen=True):
             return PodTemplate(owner.template_labels, owner.template)
         observation = self.revisions.get(RevisionKey(owner.namespace, revision))
         return observation.value if observation is not None else None
-
-
-def build_successor(snapshot: ClusterSnapshot, pod: Pod) -> Pod:
-    """Return the pod with the labels, scheduling rules and requests of its replacement, or itself if nothing differs.
-
-    It keeps its identity, its node and its volumes, but `spec.claims` has only the PVCs that outlive it. A pod that
-    waits for a node is scheduled as it is. The result is its own successor.
-    """
-    return Templates.from_snapshot(snapshot).build_successor(pod)
 
 
 def get_next_revision(statefulset: StatefulSet, pod: Pod) -> str:

@@ -16,7 +16,6 @@ from pathlib import Path
 from typing import NamedTuple, cast
 
 from zktui.core.advice import command_hints
-from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
@@ -63,11 +62,11 @@ class FileJournal(Journal):
     partial line may be on disk. The file stays locked while the process lives, which `has_live_writer` tests.
     """
 
-    def __init__(self, path: Path, context: ClusterContext | None = None) -> None:
-        """Open and lock the file. The first line records `context`, which defaults to the connected cluster."""
+    def __init__(self, path: Path) -> None:
+        """Open and lock the file. The first line records the connected cluster."""
         super().__init__()
         self.path = path
-        self._context = context or command_hints.get_cluster_context()
+        self._context = command_hints.get_cluster_context()
         self._error = ""
         self._closed = False
 

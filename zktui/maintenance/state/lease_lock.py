@@ -82,12 +82,11 @@ async def lease_conflict_reason(
     cluster: KubeClient,
     clock: Clock,
     namespace: str,
-    on_progress: Callable[[str], object] = lambda _: None,
     observations: LeaseObservations | None = None,
 ) -> str:
     """Return why this namespace's Lease is unavailable, or "" if it is free. See `wait_until_free`."""
     try:
-        await wait_until_free(cluster, clock, namespace, on_progress=on_progress, observations=observations)
+        await wait_until_free(cluster, clock, namespace, observations=observations)
     except RunStartError as error:
         return error.message.rstrip(".")
     return ""

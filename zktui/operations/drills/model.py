@@ -76,8 +76,6 @@ class ProcessOutcome(Struct, frozen=True):
     member: str
     was_leader: bool
     journal: Path
-    exit_reason: str = ""
-    """How the process ended, as the kubelet reports it."""
     stopped: float | None = None
     """When the server stopped serving."""
     elected: float | None = None

@@ -183,7 +183,7 @@ class RestartWatcher:
 
         ended = decode_container_status(self._get_container_status(document)).last_exit
         exit_reason = judge_exit(ended).summarize() if ended is not None else ""
-        self._update_outcome(restarted=self._get_elapsed(), exit_reason=exit_reason)
+        self._update_outcome(restarted=self._get_elapsed())
         if self._outcome.stopped is None:  # it restarted between two polls
             self._update_outcome(stopped=self._outcome.restarted)
 

@@ -111,10 +111,6 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
     # -- display
 
     @property
-    def is_checking(self) -> bool:
-        return self._active_run is not None
-
-    @property
     def results(self) -> rows.ChapterResults:
         """The results for the displayed ensemble."""
         return self._results.get(self._view.key, {}) if self._view is not None else {}

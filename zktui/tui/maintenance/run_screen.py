@@ -139,10 +139,6 @@ class RunScreen(TypeAheadGuardMixin, WizardScreen[None]):
         self.view: RunView | None = None
         """The state that is displayed."""
 
-    @property
-    def painted_run(self) -> Run | None:
-        return self.view.run if self.view is not None else None
-
     def compose_body(self) -> ComposeResult:
         yield self._body
 

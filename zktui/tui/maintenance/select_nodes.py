@@ -91,8 +91,6 @@ class SelectNodesScreen(WizardScreen[None]):
         """Whether a review waits for the lookup, so that the selection does not depend on typing speed."""
         self._destination_nodes = frozenset[str]()
         """The empty nodes that must receive a member."""
-        self.painted_revision = -1
-        """The revision of the view that is displayed."""
 
     def compose_body(self) -> ComposeResult:
         with Vertical(id="body"):
@@ -132,7 +130,6 @@ class SelectNodesScreen(WizardScreen[None]):
         self._place_cursor()
         self._update_full_name()
         self._update_summary(view)
-        self.painted_revision = view.revision
 
     def _place_cursor(self) -> None:
         """Move the cursor to the initial node, as soon as the nodes are known."""

@@ -26,11 +26,8 @@ class Painter:
         self._store = store
         self._error_boundary = error_boundary
         self._subscribers: list[Callable[[ClusterView], None]] = []
-        self._painted = asyncio.Event()
         self.view = store.get_view()
         """The view that was painted last."""
-        self.revision = -1
-        """The store revision that was painted last, or -1 before the first paint."""
 
     def subscribe(self, paint: Callable[[ClusterView], None]) -> Callable[[], None]:
         """Call `paint` with the current view and with each later one. Return a function that unsubscribes."""
@@ -65,11 +62,3 @@ class Painter:
         self.view = view
         for subscriber in tuple(self._subscribers):
             subscriber(view)
-        self.revision = view.revision
-        self._painted.set()
-        self._painted = asyncio.Event()
-
-    async def wait_for_revision(self, revision: int) -> None:
-        """Wait until this revision or a later one has been painted."""
-        while self.revision < revision:
-            await self._painted.wait()

@@ -31,38 +31,36 @@ RowText = str | Span | Sequence[str | Span]
 
 
 class PageRow(Struct, frozen=True):
-    """A row whose `body` wraps beside its fixed-width `head`. The page keeps a row with `focus` in view."""
+    """A row whose `body` wraps beside its fixed-width `head`."""
 
     head: Content
     body: Content = EMPTY_CONTENT
-    focus: bool = False
     source: tuple[Span, ...] | TableLine | None = None
     """What to lay out again if the row does not fit: a body whose names may be shortened, or a table's line."""
 
     def is_same(self, other: PageRow) -> bool:
         is_same_text = self.head.is_same(other.head) and self.body.is_same(other.body)
-        return is_same_text and self.focus == other.focus and self.source == other.source
+        return is_same_text and self.source == other.source
 
 
-def build_row(head: RowText = "", body: RowText = "", *, focus: bool = False, shorten: bool = False) -> PageRow:
+def build_row(head: RowText = "", body: RowText = "", *, shorten: bool = False) -> PageRow:
     """Build a row from text or spans, which are made printable.
 
     With `shorten`, names in the body are shortened if it would wrap. Commands and confirmations keep full names.
     """
     spans = _to_spans(body)
-    return PageRow(to_content(*_to_spans(head)), to_content(*spans), focus, spans if shorten else None)
+    return PageRow(to_content(*_to_spans(head)), to_content(*spans), spans if shorten else None)
 
 
 def build_table_rows(
-    columns: Sequence[TableColumn], rows: Sequence[Sequence[CellContent]], indent: int = 1, focus: int | None = None
+    columns: Sequence[TableColumn], rows: Sequence[Sequence[CellContent]], indent: int = 1
 ) -> list[PageRow]:
-    """Build a table whose rows never wrap. `focus` is the index of the row in `rows` to keep in view."""
+    """Build a table whose rows never wrap."""
     lines = build_table_lines(columns, rows, indent)
-    header_count = len(lines) - len(rows)
     page_rows: list[PageRow] = []
-    for index, line in enumerate(lines, start=-header_count):
+    for line in lines:
         content = to_content(*line.lay_out(line.full_width, NO_NAMES))
-        page_rows.append(PageRow(content, focus=index == focus, source=line))
+        page_rows.append(PageRow(content, source=line))
     return page_rows
 
 
@@ -114,10 +112,6 @@ class Page(LineView):
         self._raw_title = ""
         self._names: ShortNames = NO_NAMES
         self._extra_names: tuple[Sequence[str], ...] = ()
-
-    @property
-    def rows(self) -> Sequence[PageRow]:
-        return self._rows
 
     @property
     def text(self) -> str:
@@ -197,18 +191,8 @@ class Page(LineView):
                 self.refresh_line(number)
 
     def _keep_in_view(self) -> None:
-        if self._follow:
-            if self._at_end:
-                self.scroll_end(animate=False, force=True, immediate=True)
-            return
-
-        focus_line = next((start for start, row in zip(self._row_starts, self._rows, strict=False) if row.focus), None)
-        height = self.scrollable_content_region.height
-        if focus_line is None or not height:
-            return
-        top = self.scroll_offset.y
-        if not top <= focus_line < top + height:
-            self.scroll_to(y=max(0, focus_line - height // 3), animate=False, force=True)
+        if self._follow and self._at_end:
+            self.scroll_end(animate=False, force=True, immediate=True)
 
     def on_resize(self) -> None:
         if self.scrollable_content_region.width != self._width:

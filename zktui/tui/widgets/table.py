@@ -132,10 +132,9 @@ class Grid(LineView, inherit_bindings=False):
     class MarksChanged(Message):
         """Posted when the set of marked rows changes."""
 
-        def __init__(self, grid: Grid, uids: frozenset[str]) -> None:
+        def __init__(self, grid: Grid) -> None:
             super().__init__()
             self.grid = grid
-            self.uids = uids
 
         @property
         def control(self) -> Grid:
@@ -508,7 +507,7 @@ class Grid(LineView, inherit_bindings=False):
             self._strip_cache.pop(uid, None)
             if uid in self._line_by_uid:
                 self._refresh_row(self._line_by_uid[uid])
-        self._announce(self.MarksChanged(self, marks))
+        self._announce(self.MarksChanged(self))
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
         if action == "copy_name":

@@ -117,11 +117,6 @@ class BrowserController:
         await self._watcher.close()
         await self._reader.close()
 
-    @property
-    def is_busy(self) -> bool:
-        """Whether any read is in progress."""
-        return bool(self._tasks)
-
     def get_cached(self, path: str) -> Znode | None:
         """Return the znode as it was last read, or None if it is not cached."""
         return self._values.get(path)

@@ -153,11 +153,6 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         """The path and data of the znode that is shown."""
         return self._value_pane.path, self._value_pane.value
 
-    @property
-    def is_busy(self) -> bool:
-        """Whether a read of the displayed data is pending or in progress."""
-        return self._debounce_timer is not None or self._controller.is_busy or self._value_pane.preparing
-
     def show(self, view: EnsembleView | None, stale_since: str = "") -> None:
         """Browse this ensemble, or none if `view` is None. This is cheap if nothing has changed.
 

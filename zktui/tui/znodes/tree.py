@@ -47,12 +47,7 @@ class ZnodeTree(VirtualLineView):
     ]
 
     class Moved(Message):
-        """The cursor moved to another znode or, with `note`, to the status row for its children."""
-
-        def __init__(self, path: str, note: bool) -> None:
-            super().__init__()
-            self.path = path
-            self.note = note
+        """The cursor moved to another znode, or to the status row for its children."""
 
     class Expanded(Message):
         """A znode was expanded, and its children are needed. With `unlimited`, list them however many there are."""
@@ -183,7 +178,7 @@ class ZnodeTree(VirtualLineView):
         self.reveal(self._row)
         self.refresh()
         if moved:
-            self.post_message(self.Moved(self._path, self._is_note))
+            self.post_message(self.Moved())
         self.call_after_refresh(self.guard_callback(self._request_stats))
 
     def _request_stats(self) -> None:

@@ -73,18 +73,9 @@ class DataView(VirtualLineView):
         """The indexes of the rows that are new since the document's previous version."""
 
     @property
-    def rows(self) -> Sequence[str | tuple[str, str]]:
-        return self._rows
-
-    @property
     def format(self) -> DisplayFormat:
         """The detected format of the data that is shown."""
         return self._format
-
-    @property
-    def notice(self) -> str:
-        """The message shown in place of a document, or "" if a document is shown."""
-        return self._notice.text if self._notice else ""
 
     def show_rows(
         self, rows: Sequence[str | tuple[str, str]], value_format: DisplayFormat, *, is_update: bool = False
@@ -214,8 +205,6 @@ class ValuePane(Pane):
         self._format_label = ""
         """The description of the data's detected format."""
         self._threads = DaemonThreadPool("znode-value", 1)
-        self.preparing = False
-        """Whether a large value is being laid out."""
         self.showing_stat = False
         """Whether the stat is shown in place of the data."""
 
@@ -233,14 +222,14 @@ class ValuePane(Pane):
 
     # -- updates
 
-    def show_message(self, message: str, tone: Tone = Tone.DIM) -> None:
+    def show_message(self, message: str) -> None:
         """Show a message in place of a znode."""
         self.show_details(self.path, ())
         self.path = ""
         self._znode = None
         self._loading_since = 0.0
         self._deleted = False
-        self.data_view.show_notice(message, tone)
+        self.data_view.show_notice(message)
         self._update_title()
 
     def show_loading(self, path: str, serving: bool) -> None:
@@ -331,11 +320,7 @@ class ValuePane(Pane):
     async def _lay_out_in_thread(self, render: Callable[[], RenderedValue], *, is_update: bool) -> None:
         """Decode and lay out a large value in a thread, so that the UI remains responsive."""
         znode = self._znode
-        self.preparing = True
-        try:
-            rendered = await self._threads.run(render)
-        finally:
-            self.preparing = False
+        rendered = await self._threads.run(render)
         if self._znode is znode and not self.showing_stat:
             self._show_document(rendered, is_update=is_update)
             self._update_title()

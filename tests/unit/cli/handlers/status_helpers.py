@@ -15,6 +15,7 @@ from tests.ui.fakes import FakeWorld
 from zktui.cli.handlers.status import run_status
 from zktui.config.settings import UserConfig
 from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import Container, OwnerReference, Pod, PodSpec, StatefulSet
 from zktui.core.kube.overrides import OverrideRule, parse_override_annotations
 from zktui.session import Session
@@ -65,7 +66,7 @@ class FakeClusterWithOtherPods(FakeCluster):
         return Success((*reply.value, *OTHER_PODS), reply.at)
 
     async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        return Success(self._world.store.get_view().statefulsets, self._world.clock.now())
+        return Success(self._world.list_objects(SourceKind.STATEFULSETS), self._world.clock.now())
 
 
 def make_session(world: FakeWorld, folder: Path, *rules: OverrideRule, forbidden: bool = False) -> Session:

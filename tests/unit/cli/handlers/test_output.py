@@ -24,7 +24,7 @@ from zktui.util.text import format_age, format_count, sanitize
 
 
 def make_plan(*findings: Finding) -> Plan:
-    return Plan((), (NodePlan("node-1", "n1", False, (), ()),), Options(), findings, 0.0, 0, 0)
+    return Plan((), (NodePlan("node-1", "n1", False, (), ()),), Options(), findings, 0, 0)
 
 
 def make_run(status: RunStatus, *gates: Gate) -> Run:

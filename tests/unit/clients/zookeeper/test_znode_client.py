@@ -73,7 +73,7 @@ def test_commit_is_atomic(client: ZnodeClient) -> None:
         client.commit([DeleteOp("/t", 1)])
     assert exc_info.value.code is ZnodeErrorReason.NOT_EMPTY
     (ephemeral,) = client.commit([CreateOp("/t/e", b"", OPEN_ACL, CreateMode.EPHEMERAL)])
-    assert ephemeral.stat is not None and ephemeral.stat.ephemeral_owner == client.session_id
+    assert ephemeral.stat is not None and ephemeral.stat.ephemeral_owner == client._session.current.id[0]
 
 
 @pytest.mark.smoke

@@ -44,7 +44,7 @@ def restart_often(world, ordinal=0):
 
 
 def hold_partition(world, partition=2, original=0, **changes):
-    (statefulset,) = world.store.get_view().statefulsets
+    (statefulset,) = world.list_objects(SourceKind.STATEFULSETS)
     held = replace(statefulset, partition=partition, original_partition=original, **changes)
     world.upsert(SourceKind.STATEFULSETS, held)
 

@@ -7,7 +7,7 @@ import random
 
 import pytest
 
-from zktui.core.logs.excerpts import list_excerpts
+from tests.unit.core.logs.whole_log import list_excerpts
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import expand_json, parse_log_line
 from zktui.core.logs.polls import is_poll

@@ -45,8 +45,9 @@ async def test_removed_container_returns_kubelet_error_as_log(node: NodeHarness,
     assert await read_log(node, previous=False) == expected.encode()
 
 
-async def test_rotated_file_is_not_served(tmp_path: Path) -> None:
-    log = ContainerLog(tmp_path / "0.log", max_bytes=10)
+async def test_rotated_file_is_not_served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("zktui.demo.kubelet.container_log.MAX_LOG_BYTES", 10)
+    log = ContainerLog(tmp_path / "0.log")
     log.append(b"rotated")
     log.append(b"current")
     log.close()

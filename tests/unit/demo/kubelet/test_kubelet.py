@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import DEADLINE
+from tests.demo_processes import get_main_pid
 from tests.unit.demo.kubelet.helpers import run_command
 from tests.unit.demo.kubelet.node_harness import NodeHarness, container_status
 from zktui.demo.cluster import load_manifest
@@ -45,7 +46,7 @@ async def test_pod_runs_and_is_cleaned_up_after_deletion(node: NodeHarness, tmp_
     assert running["status"]["phase"] == "Running"
     assert running["status"]["podIP"].startswith("127.") and running["status"]["hostIP"].startswith("127.")
     assert {entry["type"] for entry in running["status"]["conditions"]} >= {"Initialized", "ContainersReady", "Ready"}
-    pid = node.kubelet.get_pid("default", "p")
+    pid = get_main_pid(node.kubelet, "p")
     node.store.delete("pods", "default", "p")
     await node.wait_for_deletion()
     with pytest.raises(ProcessLookupError):
@@ -79,11 +80,11 @@ async def test_container_that_ignores_sigterm_is_killed_after_grace_period(
 async def test_exited_container_restarts_immediately_then_with_backoff(node: NodeHarness):
     node.create_pod()
     await node.wait_for_pod(is_ready)
-    os.kill(node.kubelet.get_pid("default", "p"), signal.SIGKILL)
+    os.kill(get_main_pid(node.kubelet, "p"), signal.SIGKILL)
     restarted = await node.wait_for_pod(lambda pod: container_status(pod)["restartCount"] == 1 and is_ready(pod))
     assert container_status(restarted)["lastState"]["terminated"]["exitCode"] == 137
     assert container_status(restarted)["lastState"]["terminated"]["reason"] == "Error"
-    os.kill(node.kubelet.get_pid("default", "p"), signal.SIGKILL)
+    os.kill(get_main_pid(node.kubelet, "p"), signal.SIGKILL)
     waiting = await node.wait_for_pod(lambda pod: "waiting" in container_status(pod)["state"])
     assert container_status(waiting)["state"]["waiting"]["reason"] == "CrashLoopBackOff"
     assert "back-off 10s restarting failed container=c" in container_status(waiting)["state"]["waiting"]["message"]
@@ -128,7 +129,7 @@ async def test_pod_with_same_name_starts_after_old_pod_is_cleaned_up(
     monkeypatch.setattr(PodFileSystem, "delete", delete_files)
     node.create_pod()
     await node.wait_for_pod(is_ready)
-    old_pid = node.kubelet.get_pid("default", "p")
+    old_pid = get_main_pid(node.kubelet, "p")
     node.store.delete("pods", "default", "p", grace_seconds=0)
     uid = node.create_pod()["metadata"]["uid"]
     pod = await node.wait_for_pod(is_ready)
@@ -242,7 +243,7 @@ async def test_closed_port_refuses_dial_and_stop_kills_containers(node: NodeHarn
     await node.wait_for_pod(is_ready)
     with pytest.raises(OSError):
         await node.kubelet.dial("default", "p", 2181)
-    pid = node.kubelet.get_pid("default", "p")
+    pid = get_main_pid(node.kubelet, "p")
     await node.kubelet.stop()
     with pytest.raises(ProcessLookupError):
         os.kill(pid, 0)

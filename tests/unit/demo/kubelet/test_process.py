@@ -178,8 +178,9 @@ def _file_sizes(directory: Path) -> list[int]:
     return [path.stat().st_size for path in directory.iterdir()]
 
 
-async def test_log_size_is_bounded_and_follow_survives_rotation(tmp_path: Path):
-    log = ContainerLog(tmp_path / "0.log", max_bytes=2000)
+async def test_log_size_is_bounded_and_follow_survives_rotation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    monkeypatch.setattr("zktui.demo.kubelet.container_log.MAX_LOG_BYTES", 2000)
+    log = ContainerLog(tmp_path / "0.log")
     chunks: list[bytes] = []
 
     async def follow() -> None:

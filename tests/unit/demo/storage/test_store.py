@@ -242,8 +242,11 @@ async def test_subscription_sees_every_change_in_order(store: ObjectStore) -> No
     assert changes[3].obj["metadata"]["resourceVersion"] == str(store.version)
 
 
-async def test_subscription_from_expired_version_fails(make_member: Callable[..., Object]) -> None:
-    store = ObjectStore(history_size=2)
+async def test_subscription_from_expired_version_fails(
+    make_member: Callable[..., Object], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("zktui.demo.storage.watch_history.HISTORY_SIZE", 2)
+    store = ObjectStore()
     store.create("namespaces", {"metadata": {"name": "default"}})
     for number in range(4):
         store.create("pods", make_member(f"zk-{number}"))

@@ -66,7 +66,7 @@ def make_scenario(
         (scenario.world.get_ensemble(),), tuple(scenario.world.nodes), for_gates=True, for_drain_filters=True
     )
     scenario.plan = build_plan(
-        read_snapshot(scenario.world, scope), node_names, options, 0, (scenario.world.get_ensemble(),)
+        read_snapshot(scenario.world, scope), node_names, options, (scenario.world.get_ensemble(),)
     )
     scenario.state = create_state("run-1", scenario.plan, (scenario.world.get_ensemble(),), HOLDER)
     scenario.hook = hook

@@ -24,7 +24,7 @@ def make_scenario_with_leader(
     ensemble = scenario.world.get_ensemble()
     scope = SnapshotScope((ensemble,), tuple(scenario.world.nodes), for_gates=True, for_drain_filters=True)
     options = replace(FAST_OPTIONS, acknowledged=acknowledged)
-    scenario.plan = build_plan(read_snapshot(scenario.world, scope), nodes, options, 0, (ensemble,))
+    scenario.plan = build_plan(read_snapshot(scenario.world, scope), nodes, options, (ensemble,))
     scenario.state = create_state("run-1", scenario.plan, (ensemble,), HOLDER)
     return scenario
 

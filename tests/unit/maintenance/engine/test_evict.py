@@ -105,7 +105,7 @@ def test_blocked_member_does_not_delay_member_of_other_ensemble() -> None:
     snapshot = read_snapshot(
         world, SnapshotScope(ensembles, tuple(world.nodes), for_gates=True, for_drain_filters=True)
     )
-    scenario.plan = build_plan(snapshot, ("node-2",), FAST_OPTIONS, 0, ensembles)
+    scenario.plan = build_plan(snapshot, ("node-2",), FAST_OPTIONS, ensembles)
     scenario.first_engine.state = create_state("run-1", scenario.plan, ensembles, HOLDER)
     frozen = world.find_pod("zk-0")
     assert frozen is not None

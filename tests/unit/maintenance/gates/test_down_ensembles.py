@@ -1,7 +1,7 @@
 """When a run may pass an ensemble that is already down, and what that waives."""
 
 from tests.tables import for_each
-from tests.unit.maintenance.cases import ONE, THREE, TIMESTAMP, after, crash, summarize, with_data_on
+from tests.unit.maintenance.cases import ONE, THREE, after, crash, summarize, with_data_on
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import node_steps
 from zktui.maintenance.engine.observe import observe
@@ -19,7 +19,7 @@ def acknowledge(case, code=CODE):
 
 def list_stops(case, node="node-1"):
     snapshot = case.at(name=node).snapshot
-    return [stop.code for stop in build_plan(snapshot, (node,), case.options, TIMESTAMP, (case.ensemble,)).stops]
+    return [stop.code for stop in build_plan(snapshot, (node,), case.options, (case.ensemble,)).stops]
 
 
 def advance(case):

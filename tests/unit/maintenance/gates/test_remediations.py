@@ -25,7 +25,7 @@ from tests.unit.maintenance.gates.stranded_members import (
 )
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, edit_budgets, edit_members, get_finding_codes, make_world
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
-from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE
+from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.kube.objects import Lease, Taint
 from zktui.core.zookeeper.types import ServerMode
@@ -53,7 +53,7 @@ CREATE_BUDGET_ACTION = Action(ActionKind.CREATE_BUDGET, f"{NAMESPACE}/zk", "make
 def test_not_ready_node_blocks_plan_and_offers_out_of_service() -> None:
     world = make_world()
     world.nodes["node-2"].ready = False
-    plan = build_plan(read_full_snapshot(world), ("node-2",), PLAN_OPTIONS, EPOCH, (world.get_ensemble(),))
+    plan = build_plan(read_full_snapshot(world), ("node-2",), PLAN_OPTIONS, (world.get_ensemble(),))
     stop = next(f for f in plan.stops if f.code == "not-ready")
     assert stop.action == build_out_of_service_action("node-2")
     assert stop.action is not None and stop.action.confirmation == POWERED_OFF
@@ -147,7 +147,7 @@ def test_stranded_member_can_be_discarded_while_all_others_serve() -> None:
     assert [type(change) for change in changes] == [DeleteClaim, DeletePod], (
         "the pod must be deleted last, so that its PVC is recreated"
     )
-    plan = build_plan(snapshot, ("node-1",), PLAN_OPTIONS, EPOCH, (world.get_ensemble(),))
+    plan = build_plan(snapshot, ("node-1",), PLAN_OPTIONS, (world.get_ensemble(),))
     assert "lost-volume" in get_finding_codes(plan, FindingLevel.WARN)
 
 
@@ -201,7 +201,7 @@ def test_run_offers_discard_when_node_is_deleted_during_hold() -> None:
     scenario = make_scenario(("node-1",), combine_hooks(delete_hook, remediate_hook))
     scenario.world.local_volumes = True
     scenario.plan = build_plan(
-        read_full_snapshot(scenario.world), ("node-1",), FAST_OPTIONS, 0, (scenario.world.get_ensemble(),)
+        read_full_snapshot(scenario.world), ("node-1",), FAST_OPTIONS, (scenario.world.get_ensemble(),)
     )
     scenario.first_engine.state = create_state(
         "run-1", scenario.plan, (scenario.world.get_ensemble(),), scenario.first_engine.holder

@@ -17,7 +17,7 @@ POLICY_MESSAGE = (
 @pytest.mark.parametrize(
     ("reply", "outcome", "expected_text"),
     [
-        (Success(EvictionReceipt(), 0, 201), EvictionOutcome.GRANTED, "accepted"),
+        (Success(EvictionReceipt(), 0), EvictionOutcome.GRANTED, "accepted"),
         (Rejection(404, "NotFound", 'pods "zk-0" not found', 0), EvictionOutcome.GONE, "404"),
         (Rejection(409, "Conflict", "the UID does not match", 0), EvictionOutcome.REPLAN, "409"),
         (

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from tests.tables import for_each
 from tests.unit.core.builders import make_budget
-from tests.unit.maintenance.cases import FAILED, NOW, THREE, TIMESTAMP, make_other_pod
+from tests.unit.maintenance.cases import FAILED, NOW, THREE, make_other_pod
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, make_drain_plan, make_world
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, DisruptionBudget, OwnerReference, Pod, PodSpec
@@ -99,7 +99,7 @@ STOP, WARN = FindingLevel.STOP, FindingLevel.WARN
 
 
 def list_deadlocks(case):
-    plan = build_plan(case.snapshot, ("node-1",), case.options, TIMESTAMP, (case.ensemble,))
+    plan = build_plan(case.snapshot, ("node-1",), case.options, (case.ensemble,))
     return [finding for finding in plan.list_findings() if finding.code == DEADLOCK_CODE]
 
 

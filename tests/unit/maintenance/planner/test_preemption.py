@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from tests.tables import for_each
-from tests.unit.maintenance.cases import FAILED, MEMBER_SPEC, THREE, TIMESTAMP, bind_to, make_other_pod
+from tests.unit.maintenance.cases import FAILED, MEMBER_SPEC, THREE, bind_to, make_other_pod
 from zktui.core.kube.objects import PodSpec, Taint, Toleration
 from zktui.maintenance.planner.build_plan import build_plan
 
@@ -13,7 +13,7 @@ CASE = THREE.change(nodes=tuple(replace(node, cpu=1000) for node in THREE.nodes)
 
 
 def plan_node(case):
-    return build_plan(case.snapshot, ("node-1",), case.options, TIMESTAMP, (case.ensemble,)).nodes[0]
+    return build_plan(case.snapshot, ("node-1",), case.options, (case.ensemble,)).nodes[0]
 
 
 def filled(case=CASE, node="node-4", **spec):

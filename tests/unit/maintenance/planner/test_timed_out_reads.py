@@ -88,6 +88,6 @@ async def test_members_that_time_out_are_unknown(tmp_path, slow):
 def test_drain_is_not_suggested_for_a_server_whose_ensemble_is_unknown(node, suggests_drain):
     world = make_world()
     snapshot = read_snapshot(world, SnapshotScope((), (node,), for_drain_filters=True))
-    plan = build_plan(snapshot, (node,), PLAN_OPTIONS, 0.0, ())
+    plan = build_plan(snapshot, (node,), PLAN_OPTIONS, ())
     (finding,) = (finding for finding in plan.stops if finding.code == "no-ensemble")
     assert (" drain " in finding.command) == suggests_drain

@@ -11,6 +11,7 @@ from tests.unit.maintenance.resume.interrupted_runs import make_resume_harness, 
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import Harness
 from tests.unit.stored_files import STORED_JOURNALS_DIR
+from zktui.core.advice import command_hints
 from zktui.core.advice.command_hints import ConnectionFlags, use_cluster
 from zktui.core.interfaces import ClusterContext, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
@@ -29,7 +30,8 @@ async def make_interrupted_run(folder: Path, context: ClusterContext | None = PR
     """Kill a run in `context` during its drain, leave its journal under `folder`, and return the harness."""
     harness = make_resume_harness(folder / "written")
     engine = await start_and_kill_run(harness)
-    journal = FileJournal(get_journal_path(folder, engine.run.id), context)
+    with command_hints.use_cluster(command_hints.get_connection_flags(), context):
+        journal = FileJournal(get_journal_path(folder, engine.run.id))
     for event in read_journal(get_journal_path(folder / "written", engine.run.id)):
         journal.append(event)
     journal.close()

@@ -23,7 +23,7 @@ from tests.unit.maintenance.schedules.faults import (
     trigger_targeted_fault,
 )
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
-from tests.unit.maintenance.sim.cluster import EPOCH, SimWorld
+from tests.unit.maintenance.sim.cluster import SimWorld
 from tests.unit.maintenance.sim.scaled_ensembles import VoterViewChecker, maybe_assign_weights, maybe_scale_up
 from tests.unit.maintenance.sim.snapshots import read_snapshot
 from tests.unit.maintenance.sim.unknown_servers import (
@@ -248,13 +248,13 @@ class Schedule:
         """Build a plan in which every finding that the user accepts is acknowledged."""
         scope = SnapshotScope(self.ensembles, tuple(self.world.nodes), for_gates=True, for_drain_filters=True)
         snapshot = read_snapshot(self.world, scope)
-        plan = build_plan(snapshot, names, options, EPOCH, self.ensembles)
+        plan = build_plan(snapshot, names, options, self.ensembles)
         codes = (finding.code for finding in plan.unacknowledged)
         accepted = frozenset(
             code for code in codes if self.accepts_unknown_servers or not code.startswith(UNKNOWN_SERVER_CODE)
         )
         if accepted:
-            plan = build_plan(snapshot, names, replace(options, acknowledged=accepted), EPOCH, self.ensembles)
+            plan = build_plan(snapshot, names, replace(options, acknowledged=accepted), self.ensembles)
         self.checker.unknown_servers.check_plan(plan, names)
         return plan
 

@@ -78,11 +78,11 @@ def _build_resume_input(
     takeover_versions = {
         n: lease.resource_version for n, lease in leases if lease.annotations.get(RUN_ANNOTATION) == record.run_id
     }
-    new_plan = build_plan(snapshot, names, record.options, snapshot.timestamp, successor.state.ensembles)
+    new_plan = build_plan(snapshot, names, record.options, successor.state.ensembles)
     return ResumeInput(
         successor.state.ensembles,
         snapshot,
-        build_empty_plan(record.options, snapshot.timestamp) if abandoning else new_plan,
+        build_empty_plan(record.options) if abandoning else new_plan,
         successor.holder,
         successor.now,
         eviction_status=_get_eviction_lookup(schedule, record, successor),

@@ -165,7 +165,7 @@ class SimWorld(SimControllers):
         if pod is None:
             return Rejection(404, "NotFound", f'pods "{key.name}" not found', self.now)
         if pod.deletion_timestamp is not None:
-            return Success(EvictionReceipt(), self.now, 201)
+            return Success(EvictionReceipt(), self.now)
         if pod.node and pod.is_running(self.now) and not pod.is_daemon and pod.unknown_group is None:
             rejection = self._check_budget(pod)
             if rejection is not None:
@@ -176,7 +176,7 @@ class SimWorld(SimControllers):
         if not partial:
             self.evicted.append(key)
             self.delete_pod(pod)
-        return Success(EvictionReceipt(), self.now, 201)
+        return Success(EvictionReceipt(), self.now)
 
     def _check_budget(self, pod: SimPod) -> Rejection | None:
         if pod.is_member:

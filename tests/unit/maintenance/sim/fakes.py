@@ -410,7 +410,7 @@ class Harness:
         members = assemble_members(pods, reports, world.get_config())
         quorum = evaluate_quorum(members, world.get_config(), world.now)
         ensemble_view = EnsembleView(world.get_ensemble(), members, quorum, (world.get_budget(),), world.get_config())
-        return ClusterView(1, world.now, world.timestamp, {}, (ensemble_view,), (), pods, (), (), {}, {})
+        return ClusterView(1, world.now, world.timestamp, {}, (ensemble_view,), (), pods, ())
 
     async def run_until_complete(self, awaitable: Awaitable[T], timeout: float = 600.0) -> T:
         """Advance virtual time until the awaitable completes, and return its result."""

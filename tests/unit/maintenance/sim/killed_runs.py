@@ -11,7 +11,7 @@ from typing import Any
 from tests.unit.maintenance.schedules.invariants import InvariantChecker
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, FaultProfile, Schedule
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
-from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
+from tests.unit.maintenance.sim.cluster import NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.snapshots import read_snapshot
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.state_machine import create_state
@@ -102,7 +102,7 @@ class KillSchedule(Schedule):
             SimWorld(self.rng, 3, parent=self.world, name="keeper", namespace="other", random_placement=True)
         self.checker: InvariantChecker = ResumeChecker(self.world)
         scope = SnapshotScope(self.ensembles, tuple(self.world.nodes), for_gates=True, for_drain_filters=True)
-        plan = build_plan(read_snapshot(self.world, scope), self.node_names, self.options, EPOCH, self.ensembles)
+        plan = build_plan(read_snapshot(self.world, scope), self.node_names, self.options, self.ensembles)
         assert plan.can_start and not plan.unacknowledged, (plan.stops, plan.unacknowledged)
         first = KillableEngine(self, "run-1", plan, self.ensembles)
         first.state = create_state("run-1", plan, self.ensembles, HOLDER)
@@ -208,11 +208,11 @@ class KillSchedule(Schedule):
         names = tuple(name for name in list_remaining_nodes(record) if name in self.world.nodes)
         scope = SnapshotScope(self.ensembles, names, for_gates=True, for_drain_filters=True)
         snapshot = read_snapshot(self.world, scope, clock_offset=successor.clock_offset, timestamp=successor.timestamp)
-        plan = build_plan(snapshot, names, record.options, snapshot.timestamp, self.ensembles)
+        plan = build_plan(snapshot, names, record.options, self.ensembles)
         return ResumeInput(
             self.ensembles,
             snapshot,
-            build_empty_plan(record.options, snapshot.timestamp) if self.abandoning else plan,
+            build_empty_plan(record.options) if self.abandoning else plan,
             successor.holder,
             successor.now,
             eviction_status=self._get_eviction_lookup(record),

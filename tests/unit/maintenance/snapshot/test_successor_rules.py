@@ -24,7 +24,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import RevisionKey
 from zktui.maintenance.snapshot.pod_affinity import list_required_queries
 from zktui.maintenance.snapshot.revisions import read_revisions
 from zktui.maintenance.snapshot.scheduling_state import build_drain_state
-from zktui.maintenance.snapshot.successor import build_successor
+from zktui.maintenance.snapshot.successor import Templates
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 LABELS = {"app": "zk"}
@@ -63,8 +63,8 @@ def decode_template(spec, labels):
 
 
 def find_successor(case):
-    successor = build_successor(case.snapshot, case.get_pod("zk-0"))
-    assert build_successor(case.snapshot, successor) == successor
+    successor = Templates.from_snapshot(case.snapshot).build_successor(case.get_pod("zk-0"))
+    assert Templates.from_snapshot(case.snapshot).build_successor(successor) == successor
     return successor
 
 
@@ -294,7 +294,7 @@ def test_volumes(case, expected):
 
 
 def test_pod_is_its_own_successor_if_nothing_differs():
-    assert build_successor(THREE.snapshot, THREE.pods[0]) is THREE.pods[0]
+    assert Templates.from_snapshot(THREE.snapshot).build_successor(THREE.pods[0]) is THREE.pods[0]
 
 
 def test_every_search_places_the_successor():

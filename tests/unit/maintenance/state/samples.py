@@ -50,7 +50,7 @@ def make_state(options: Options = NON_DEFAULT_OPTIONS) -> MachineState:
         NodeRun("node-1", "n1", NodeStep.DRAIN, pods, cordoned_by_us=True, note="naïve ☃ \u202e"),
         NodeRun("node-2", "n2"),
     )
-    run = Run("run-1", Plan((ENSEMBLE.key,), (), options, (), 0.0, 0, 0), RunStatus.RUNNING, nodes, note="neuer Kernel")
+    run = Run("run-1", Plan((ENSEMBLE.key,), (), options, (), 0, 0), RunStatus.RUNNING, nodes, note="neuer Kernel")
     return MachineState(
         run,
         (ENSEMBLE,),

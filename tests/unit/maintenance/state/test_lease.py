@@ -89,12 +89,12 @@ async def test_renewed_lease_is_reported_as_held_within_seconds() -> None:
     harness = LeaseHarness(BOB_HOLDER, renewed_at=0.0)
     harness.cluster.renewing_holder = BOB_HOLDER
     assert "bob@desk/7" in await harness.run_until_complete(
-        lease_conflict_reason(harness.cluster, harness.clock, NAMESPACE, harness.messages.append)
+        lease_conflict_reason(harness.cluster, harness.clock, NAMESPACE)
     )
     assert harness.clock.now() < 11
-    assert "bob@desk/7" in harness.messages[0] and "40s" in harness.messages[0]
     with pytest.raises(LeaseHeldError, match="bob@desk/7"):
         await harness.run_until_complete(harness.make_lock().acquire())
+    assert "bob@desk/7" in harness.messages[0] and "40s" in harness.messages[0]
     assert harness.lease.holder == BOB_HOLDER
 
 

@@ -134,7 +134,7 @@ def make_large_plan(node_count: int, pods_per_node: int) -> Plan:
         )
         for n in range(node_count)
     )
-    return Plan((ENSEMBLE.key,), node_plans, Options(), (), 0.0, 0, 0)
+    return Plan((ENSEMBLE.key,), node_plans, Options(), (), 0, 0)
 
 
 def test_plan_too_large_for_lease_is_rejected_before_start() -> None:

@@ -153,7 +153,7 @@ class FakeDynamicClient:
         if self.cluster.statefulset_uid:
             return Rejection(409, "AlreadyExists", "exists", at)
         self.cluster.statefulset_uid = f"sts-{len(self.changes)}"
-        return Success(self.make_document(), at, 201)
+        return Success(self.make_document(), at)
 
     async def delete(
         self, resource: ApiResource, namespace: str, name: str, *, uid: str, orphan: bool = False

@@ -19,10 +19,16 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION
 from zktui.maintenance.model.plan import Gate, GateName, GateStatus
+from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.state.journal import FileJournal, JournalError
 from zktui.operations.drills.model import ProcessReview
 from zktui.operations.drills.restart_watch import POLL_INTERVAL
+
+
+def describe_restart(harness: DrillHarness) -> str:
+    (text,) = (event.text for event in harness.events if event.kind is JournalKind.RESTARTED)
+    return text
 
 
 async def review_drill(harness: DrillHarness, member: str) -> Any:
@@ -35,7 +41,7 @@ async def test_killed_follower_restarts_and_rejoins(tmp_path: Path) -> None:
     outcome = await run_process_drill(harness, member)
     assert outcome.succeeded
     assert (outcome.was_leader, outcome.elected, outcome.leader) == (False, None, leader)
-    assert "143" in outcome.exit_reason
+    assert "143" in describe_restart(harness)
     assert outcome.stopped < outcome.restarted <= outcome.ready < outcome.rejoined
     assert 4.0 <= outcome.restarted < 6.5
     assert 8.0 <= outcome.rejoined < 11.5
@@ -71,9 +77,9 @@ async def test_server_is_killed_and_watched_in_its_own_container(tmp_path: Path)
     ensemble, member = make_mixed_ensemble(harness), harness.follower
     assert ensemble.container == "server"
     review = await harness.wait_for(harness.drills.review_process(ensemble, member))
-    outcome = await harness.wait_for(harness.drills.run_process_drill(review, member, harness.events.append))
+    await harness.wait_for(harness.drills.run_process_drill(review, member, harness.events.append))
     assert harness.executor.containers == {"zk"}
-    assert "143" in outcome.exit_reason
+    assert "143" in describe_restart(harness)
 
 
 async def test_no_rollout_gate_passes_for_ensemble_with_several_controllers(tmp_path: Path) -> None:
@@ -297,6 +303,6 @@ async def test_full_disk_after_the_kill_does_not_end_the_watch(tmp_path, monkeyp
     harness = DrillHarness(tmp_path)
     fail = mock.Mock(side_effect=JournalError("No space left on device"))
     harness.executor.on_kill = lambda: monkeypatch.setattr(FileJournal, "append", fail)
-    outcome = await run_process_drill(harness, harness.follower)
+    await run_process_drill(harness, harness.follower)
     assert fail.called
-    assert "143" in outcome.exit_reason
+    assert "143" in describe_restart(harness)

@@ -55,9 +55,9 @@ class LogIntervals(Struct, frozen=True):
 class PodLogSource:
     """The implementation of `LogSource`."""
 
-    def __init__(self, transport: Transport, intervals: LogIntervals | None = None) -> None:
+    def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._intervals = intervals or LogIntervals()
+        self._intervals = LogIntervals()
 
     async def follow(
         self, pod: PodKey, container: str, *, cursor: LogCursor | None = None, tail: int = 500

@@ -379,11 +379,6 @@ class HttpKubeClient:
             lambda retry_budget: self._transport.write_with_retry("POST", path, body, decode, retry_budget)
         )
 
-    async def version(self) -> Reply[str]:
-        """Return the API server's version, such as v1.37.2."""
-        decode = _make_decoder(structs.VersionInfo, lambda version: version.git_version)
-        return await self._read(lambda retry_budget: self._transport.get("/version", decode, retry_budget=retry_budget))
-
     def close(self) -> None:
         self._list_cache.close()
         self._readers.close()

@@ -349,7 +349,7 @@ class Transport:
         except structs.DECODE_ERRORS as error:
             kube_log.debug("invalid response body of %d bytes: %s", len(data), type(error).__name__)
             return NoResponse(f"invalid response from {self.endpoint.server}: {error}", sent_at)
-        return Success(value, sent_at, response.status, errors.parse_warnings(response.headers))
+        return Success(value, sent_at, errors.parse_warnings(response.headers))
 
     def _to_failure(
         self, response: urllib3.BaseHTTPResponse, data: bytes, sent_at: float, *, is_write: bool

@@ -129,7 +129,6 @@ class MemberWatcher:
         clock: Clock,
         list_ensembles: ListEnsembles,
         *,
-        interval: float = POLL_INTERVAL,
         changes: Callable[[], AbstractAsyncContextManager[asyncio.Event]] | None = None,
         limits: LimitLookup | None = None,
     ) -> None:
@@ -137,7 +136,7 @@ class MemberWatcher:
         self._members = members
         self._clock = clock
         self._list_ensembles = list_ensembles
-        self.interval = interval
+        self.interval = POLL_INTERVAL
         """Seconds between polls. It can be changed at any time, and is 0.5 during a maintenance."""
         self._changes = changes
         self._limits = limits

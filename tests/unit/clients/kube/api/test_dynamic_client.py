@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 from aiohttp import web
 
@@ -88,7 +90,6 @@ async def test_apply_sends_field_manager(server: FakeApiServer, make_connection:
     server.on("PATCH", f"{STATEFULSETS_PATH}/zk", respond_with(ZK_MANIFEST, 201))
     reply = await make_connection().objects.apply(STATEFULSETS, ZK_MANIFEST)
     assert isinstance(reply, Success)
-    assert reply.code == 201
     (request,) = server.received
     assert request.headers["Content-Type"] == "application/apply-patch+yaml"
     assert dict(request.query) == {"fieldManager": "zktui", "force": "false"}
@@ -154,7 +155,7 @@ async def test_patch_is_not_resent_after_connection_reset(
 ) -> None:
     server.on("PATCH", f"{STATEFULSETS_PATH}/zk", reset_connection)
     connection = make_connection()
-    await connection.cluster.version()  # leaves a keep-alive connection in the pool
+    await asyncio.to_thread(connection.prepare)  # leaves a keep-alive connection in the pool
     reply = await connection.objects.patch(STATEFULSETS, "zoo", "zk", {"spec": {}})
     assert isinstance(reply, NoResponse)
     assert reply.sent

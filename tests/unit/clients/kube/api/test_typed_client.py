@@ -106,7 +106,7 @@ async def test_successful_eviction_returns_server_warnings(
     server.on("POST", EVICTION_PATH, respond_with({"status": "Success", "message": "done"}, 201, headers))
     reply = await make_connection().cluster.evict(POD_KEY)
     assert isinstance(reply, Success)
-    assert (reply.value, reply.code) == (EvictionReceipt("done"), 201)
+    assert reply.value == EvictionReceipt("done")
     assert reply.warnings == ('the "zk" policy is old', "second")
 
 
@@ -115,7 +115,7 @@ async def test_eviction_is_not_resent_after_connection_reset(
 ) -> None:
     server.on("POST", EVICTION_PATH, reset_connection)
     connection = make_connection()
-    await connection.cluster.version()  # leaves a keep-alive connection in the pool
+    await asyncio.to_thread(connection.prepare)  # leaves a keep-alive connection in the pool
     reply = await connection.cluster.evict(POD_KEY)
     assert isinstance(reply, NoResponse)
     assert reply.sent

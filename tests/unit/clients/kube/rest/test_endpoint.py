@@ -223,7 +223,7 @@ async def test_only_non_disruptive_writes_are_resent_after_401(server, tmp_path,
 
 async def test_impersonation_headers_are_sent(server: FakeApiServer, tmp_path: Path) -> None:
     connection = open_connection(server.write_kubeconfig(tmp_path, "{token: t, as: bob, as-groups: [a, b]}"))
-    await connection.cluster.version()
+    await connection.cluster.get_node("a")
     headers = server.received[0].headers
     assert headers["Impersonate-User"] == "bob"
     assert headers.getall("Impersonate-Group") == ["a", "b"]

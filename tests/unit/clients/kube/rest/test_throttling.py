@@ -49,7 +49,6 @@ REQUESTS: dict[str, tuple[str, str, object, Callable[[ClusterConnection], Awaita
         make_page(make_node("a")),
         lambda connection: connection.cluster.list_nodes(),
     ),
-    "version": ("GET", "/version", {"gitVersion": "v1.37.2"}, lambda connection: connection.cluster.version()),
     "access review": (
         "POST",
         ACCESS_REVIEWS_PATH,

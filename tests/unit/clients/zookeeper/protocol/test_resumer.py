@@ -58,11 +58,11 @@ async def test_no_session_expires_when_its_member_stops(servers, role):
         watcher = connector.open(ENSEMBLE, pods)
         watcher.watch("/", lambda *_: None)
         single = connector.open(ENSEMBLE, [victim])
-        session_id = holder.session_id
+        session_id = holder._session.current.id[0]
 
         servers.kill(victim.name)
         wait_for("another member", lambda: holder.member_name != victim.name)
-        assert holder.session_id == session_id
+        assert holder._session.current.id[0] == session_id
         assert ("digest", "ann") in holder.who_am_i()
 
         leader = wait_for_member(dialer, "leader")

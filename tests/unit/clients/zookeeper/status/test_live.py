@@ -188,7 +188,8 @@ async def test_killed_member_is_unreachable_and_rejoins(harness: Harness) -> Non
 @pytest.mark.sample
 async def test_watcher_observes_election(harness: Harness) -> None:
     leader = await harness.wait_for_all_serving()
-    watcher = MemberWatcher(harness.members, RealClock(), lambda: [(ENSEMBLE, harness.pods)], interval=0.3)
+    watcher = MemberWatcher(harness.members, RealClock(), lambda: [(ENSEMBLE, harness.pods)])
+    watcher.interval = 0.3
     observed = set[tuple[str, ServerMode]]()
     killed = False
     batches = watcher.open()
