@@ -92,6 +92,8 @@ def build_importer_graph() -> dict[str, set[str]]:
     for module, programs in SUBPROCESS_IMPORTS.items():
         for program in programs:
             importers_by_module[program].add(module)
+    for command in graph.find_children("zktui.cli.commands"):  # The registry imports them by name.
+        importers_by_module[command].add("zktui.cli.registry")
     # The root conftest starts clusters, so through it every test would depend on everything.
     return {module: importers - {"tests.conftest"} for module, importers in importers_by_module.items()}
 
