@@ -123,7 +123,6 @@ class FakeWorld:
                     self.name,
                     self.key.uid,
                     replicas=members,
-                    ready_replicas=members,
                     selector=Selector.from_labels(labels),
                     template_labels=labels,
                     template=spec,

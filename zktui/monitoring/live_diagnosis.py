@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
-from zktui.core.diagnosis.facts import NamespacedName
+from zktui.core.diagnosis.facts import Lookup, NamespacedName
 from zktui.core.health.model import Health
+from zktui.core.kube.events import ObservedEvent
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.monitoring.activity import READ_TIMEOUT
 from zktui.monitoring.first_seen import FirstSeenTracker
@@ -43,6 +44,8 @@ class LiveDiagnosis:
         self.first_seen = FirstSeenTracker()
         self.problems: Diagnosis = {}
         """The result of the last `update`."""
+        self.pod_events: Mapping[str, Sequence[ObservedEvent]] = {}
+        """By pod UID, the Events of the last lookup. They still explain an exit once the member has recovered."""
 
     @property
     def activity(self) -> RunActivity:
@@ -63,7 +66,16 @@ class LiveDiagnosis:
 
         self.problems = diagnose_all(view, lookups, activity, self._healths)
         self.first_seen.update(view, self.problems)
+        self._keep_events(view, lookups)
         return self.problems
+
+    def _keep_events(self, view: ClusterView, lookups: Sequence[Lookup]) -> None:
+        events = dict(self.pod_events)
+        for lookup in lookups:
+            if lookup.pod is not None and lookup.events:
+                events[lookup.pod.uid] = lookup.events
+        if events:
+            self.pod_events = {pod.uid: events[pod.uid] for pod in view.pods if pod.uid in events}
 
     async def read_first_facts(self) -> None:
         """Wait for the lookups and the runs, so that the first `update` already knows the causes."""

@@ -1,13 +1,21 @@
 """The problems in the banner, in the ensemble list, and on their own screen."""
 
-from tests.ui.fakes import FOLLOWER, LEADER, add_ensemble
+import dataclasses
+
+from tests.ui.fakes import FOLLOWER, LEADER, TIMESTAMP, add_ensemble
 from tests.ui.helpers import read_screen, wait_for_paint, wait_until
 from tests.unit.core.diagnosis.faults import (
+    SERVER,
     back_off,
+    change_pod,
     hold_partition,
+    make_exit,
     restart_often,
+    stop_member,
 )
+from zktui.core.interfaces import Success
 from zktui.tui.app import ZktuiApp
+from zktui.util.text import format_rfc3339
 
 
 async def test_banner_counts_what_does_not_fit_and_a_key_shows_it(world, session):
@@ -47,3 +55,29 @@ async def test_banner_names_a_paused_rollout_until_it_is_released(world, session
         await wait_until(pilot, is_shown)
         hold_partition(world, partition=0, original=None)
         await wait_until(pilot, lambda: not is_shown())
+
+
+class ProbeKillEvents:
+    async def list(self, *_, **__):
+        event = {
+            "involvedObject": {"kind": "Pod", "name": "zk-0", "uid": "uid-zk-0"},
+            "reason": "Killing",
+            "message": f"Container {SERVER} failed liveness probe, will be restarted",
+            "lastTimestamp": format_rfc3339(TIMESTAMP - 25),
+        }
+        return Success((event,), 0.0)
+
+
+async def test_line_below_the_table_names_the_probe_after_the_member_has_recovered(world, session):
+    def read_detail():
+        return pilot.app.screen.query_one("#detail").render_line(0).text
+
+    async with ZktuiApp(dataclasses.replace(session, objects=ProbeKillEvents())).run_test(size=(120, 36)) as pilot:
+        await wait_for_paint(pilot)
+        stop_member(world, restarts=1, exits=(make_exit(),))
+        await wait_until(pilot, lambda: "liveness probe" in read_screen(pilot))
+
+        change_pod(world, restarts=1, exits=(make_exit(),), start_times=((SERVER, TIMESTAMP - 10),))
+        world.poll(FOLLOWER, LEADER, FOLLOWER)
+        await wait_until(pilot, lambda: "3/3" in read_screen(pilot))
+        assert "liveness probe" in read_detail()

@@ -352,7 +352,7 @@ def with_data_on(case, **spec):
 
 
 def with_claim(case, node_affinity=None):
-    claims = {"default": seen((VolumeClaim("default", "data", "claim", "Bound", "pv"),))}
+    claims = {"default": seen((VolumeClaim("default", "data", "claim", "pv"),))}
     case = with_data_on(case, claims=("data",), claim_volumes=(("data", "data"),), durable_volumes=("data",))
     return case.also_read(claims=claims, volumes=seen((PersistentVolume("pv", "pv", node_affinity),)))
 

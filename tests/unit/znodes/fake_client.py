@@ -126,7 +126,7 @@ class FakeZnodeClient:
             for path, node in zip(paths, nodes, strict=True)
         ]
 
-    def sync(self, path: str = "/") -> None:
+    def sync(self) -> None:
         self._begin_request()
 
     def commit(self, ops: Sequence[ZnodeOp]) -> list[OpResult]:

@@ -141,9 +141,9 @@ class SessionClient:
     def get_acls(self, paths: Sequence[str], *, timeout: float | None = None) -> list[ZnodeAcl | ZnodeError]:
         return self._pipeline([requests.GetAclRequest(self._to_server_path(path)) for path in paths], paths, timeout)
 
-    def sync(self, path: str = "/") -> None:
-        with self._send(lambda client: client.sync_async(self._to_server_path(path))) as pending:
-            self._wait(pending, path)
+    def sync(self) -> None:
+        with self._send(lambda client: client.sync_async(self._to_server_path("/"))) as pending:
+            self._wait(pending, "/")
 
     def watch(self, path: str, listener: WatchListener) -> None:
         def forward(event: WatchEventType, server_path: str) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.causes import NODE_NOT_READY
 from zktui.core.diagnosis.facts import NO_ACTIVITY, Activity, Facts, Lookup
-from zktui.core.diagnosis.problem import Problem, Severity
+from zktui.core.diagnosis.problem import Problem
 from zktui.core.diagnosis.rules import activity, clients, data, members, quorum_loss, topology
 from zktui.core.health.model import UNMEASURED, Health
 from zktui.core.zookeeper.types import EnsembleKey, Member
@@ -37,23 +37,8 @@ RULES: tuple[Callable[[Facts], Iterable[Problem]], ...] = (
 
 def diagnose(facts: Facts) -> tuple[Problem, ...]:
     """Return the ensemble's problems, worst first. This makes no request, and reads no clock."""
-    problems = [_attribute_to_rollout(problem, facts) for rule in RULES for problem in rule(facts)]
+    problems = [members.attribute_to_rollout(problem, facts) for rule in RULES for problem in rule(facts)]
     return tuple(sorted(problems, key=lambda problem: problem.severity.rank))
-
-
-def _attribute_to_rollout(problem: Problem, facts: Facts) -> Problem:
-    """Say that a member is absent because the rollout replaces it, unless it has a fault of its own."""
-    is_restarting = (facts.ensemble.namespace, problem.subject) == facts.activity.restarting
-    if not is_restarting or problem.code not in members.ABSENCE_CODES or problem.explanation is not None:
-        return problem
-    return replace(
-        problem,
-        severity=Severity.INFO,
-        summary=f"{problem.subject} is being restarted by the rollout",
-        evidence=(),
-        next_step="wait for the rollout, and stop no other member.",
-        command=None,
-    )
 
 
 def diagnose_all(

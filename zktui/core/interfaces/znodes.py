@@ -252,7 +252,7 @@ class ZnodeClient(Protocol):
         """Return the ACLs with the stats. This requires the read or the admin permission."""
         ...
 
-    def sync(self, path: str = "/") -> None:
+    def sync(self) -> None:
         """Wait for the member to catch up with the leader, so that later reads are no older than this call."""
         ...
 

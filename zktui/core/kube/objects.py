@@ -504,7 +504,6 @@ class StatefulSet(Struct, frozen=True):
     labels: Labels = NO_LABELS
     replicas: int = 0
     first_ordinal: int = 0
-    ready_replicas: int = 0
     available_replicas: int = 0
     """The number of pods that the controller counts as Ready for at least `min_ready_seconds`."""
     updated_replicas: int = 0
@@ -520,7 +519,6 @@ class StatefulSet(Struct, frozen=True):
     selector: Selector | None = None
     template_labels: Labels = NO_LABELS
     template: PodSpec = PodSpec()
-    created_at: float | None = None
     override: Override = NO_OVERRIDE
     original_partition: int | None = None
     """The partition from before zktui raised it for a rollout, or None if zktui has not."""
@@ -564,10 +562,8 @@ class VolumeClaim(Struct, frozen=True):
     namespace: str
     name: str
     uid: str
-    phase: str = ""
     volume: str = ""
     storage_class: str = ""
-    capacity: int = 0
     is_terminating: bool = False
     """Whether it was deleted, and remains only for as long as a pod uses it."""
 

@@ -8,8 +8,7 @@ from zktui.incident.entries.entry import Entry, RemainingEvents
 from zktui.incident.expected import CLOCK_SLACK
 from zktui.incident.model import EventKind, EventSource, IncidentEvent
 from zktui.incident.timeline import sort_events
-from zktui.maintenance.model.run import JournalKind
-from zktui.maintenance.report.log_markers import ORDINARY_NOTE_CODES
+from zktui.maintenance.model.run import ORDINARY_NOTE_CODES, JournalKind
 from zktui.util.text import format_count, format_duration
 
 _MOVE_KINDS = (JournalKind.EVICT, JournalKind.DELETED, JournalKind.SCHEDULED, JournalKind.REJOINED)

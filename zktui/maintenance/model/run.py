@@ -477,6 +477,8 @@ class JournalKind(enum.StrEnum):
     """Stands for any other kind that is read, such as one of a later release. It is never written."""
 
 
+ORDINARY_NOTE_CODES = ("other-pods", "leader-changed", "protection", "awaiting-node")
+"""The notes of a healthy run. Journals up to 0.3.0 mark no event as routine."""
 _POLL_KINDS = (JournalKind.RENEW, JournalKind.POLL)
 
 

@@ -16,8 +16,6 @@ MARKER_KINDS = frozenset(
         *(JournalKind.ABORT, JournalKind.FAILED, JournalKind.DONE),
     }
 )
-ORDINARY_NOTE_CODES = ("other-pods", "leader-changed", "protection", "awaiting-node")
-"""The notes of a healthy run. Journals up to 0.3.0 mark no event as routine."""
 _MOVE_KINDS = (JournalKind.EVICT, JournalKind.DELETED, JournalKind.SCHEDULED, JournalKind.REJOINED, JournalKind.NOTE)
 
 

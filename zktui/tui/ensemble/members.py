@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from textual import on
 from textual.app import ComposeResult
@@ -11,6 +11,7 @@ from textual.app import ComposeResult
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.diagnosis.exits import judge_exit
 from zktui.core.interfaces.deltas import SourceKind
+from zktui.core.kube.events import ObservedEvent
 from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.load.history import LoadHistory
 from zktui.core.load.model import NO_LOAD, EnsembleLoad, MemberLoad
@@ -174,18 +175,24 @@ def is_stale(view: ClusterView, kind: SourceKind) -> bool:
 
 
 def build_detail_line(
-    member: Member | None, view: ClusterView, *, config_known: bool, container: str = "", load: MemberLoad = NO_LOAD
+    member: Member | None,
+    view: ClusterView,
+    *,
+    config_known: bool,
+    container: str = "",
+    load: MemberLoad = NO_LOAD,
+    events: Sequence[ObservedEvent] = (),
 ) -> StatusLine:
     """Build the line of details for the member at the cursor: its errors, and its last exit if that is recent.
 
     `config_known` means that the running configuration and this member's server id are both known. `container` runs the
-    server.
+    server. `events` are the pod's, if they have been read.
     """
     if member is None:
         return StatusLine()
 
     parts = [_build_detail(member.pod.name, Tone.STRONG)]
-    parts += _iter_problem_details(member, view, container=container, config_known=config_known)
+    parts += _iter_problem_details(member, view, events, container=container, config_known=config_known)
     parts += _iter_server_details(member, view, load)
     return StatusLine(tuple(parts))
 
@@ -195,14 +202,14 @@ def _build_detail(text: str, tone: Tone, *, drop_priority: int = 0) -> StatusPar
 
 
 def _iter_problem_details(
-    member: Member, view: ClusterView, *, container: str, config_known: bool
+    member: Member, view: ClusterView, events: Sequence[ObservedEvent], *, container: str, config_known: bool
 ) -> Iterator[StatusPart]:
     report = member.report
     pod = member.pod
     if exits := pod.list_exits(view.timestamp - RECENT_EXIT_SECONDS):
         last = max(exits, key=lambda candidate: (candidate.container == container, candidate.finished_at))
         age = format_age(view.timestamp - last.finished_at)
-        yield _build_detail(f"{judge_exit(last).describe(container)} {age} ago", Tone.WAITING)
+        yield _build_detail(f"{judge_exit(last, events).describe(container)} {age} ago", Tone.WAITING)
 
     if report.error:
         yield _build_detail(f"✗ {report.error}", Tone.BLOCKED)
@@ -269,6 +276,8 @@ class EnsemblePane(GridPane):
         self._summary = StatusBar(id="summary")
         self._load = EnsembleLoad(0.0, {})
         self._load_part = StatusPart(())
+        self.pod_events: Mapping[str, Sequence[ObservedEvent]] = {}
+        """By pod UID. They show whether a probe has caused an exit."""
 
     def compose_below(self) -> ComposeResult:
         yield self._detail
@@ -349,7 +358,14 @@ class EnsemblePane(GridPane):
         config_known = ensemble_view.config is not None and uid in ensemble_view.config.server_ids
         container = ensemble_view.ensemble.get_owner_group(member.pod).container
         load = self._get_load(member)
-        line = build_detail_line(member, self._view, config_known=config_known, container=container, load=load)
+        line = build_detail_line(
+            member,
+            self._view,
+            config_known=config_known,
+            container=container,
+            load=load,
+            events=self.pod_events.get(uid, ()),
+        )
         self._detail.show(line)
 
     @on(Grid.CursorMoved)

@@ -24,7 +24,7 @@ from zktui.tui.support.app_access import get_app
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.stop_questions import OPERATION_WAITS, ask_whether_to_stop
 from zktui.tui.support.text import Span
-from zktui.tui.support.theme import Tone
+from zktui.tui.support.theme import Tone, apply_context_color
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.document import build_document_rows
@@ -76,6 +76,7 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         self._diagnosis = diagnosis
         self._key = key
         self._banner = Banner()
+        apply_context_color(self._banner, session.config.resolve_context(session.context.name).banner)
         self._runner = runner
 
         self._run: OperationRun | None = runner.active_run

@@ -276,6 +276,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         # Each pane has its own boundary, so that the others keep updating if one fails.
         with self._ensemble_pane.catch_errors("show"):
             history = self._diagnosis.load.get_history(self._selected_key)
+            self._ensemble_pane.pod_events = self._diagnosis.pod_events
             self._ensemble_pane.show(view, ensemble, history, tabbed=self.has_class("-tabbed"))
         with self._nodes_pane.catch_errors("show"):
             self._nodes_pane.show(view, ensemble)

@@ -198,7 +198,7 @@ NO_VOLUME = ONE.members(spec=replace(MEMBER_SPEC, durable_volumes=())).also_read
     data_dirs={"uid-zk-0": DataDirs("/data", "/data")}
 )
 UNUSUAL_MOUNT = ONE.members(spec=replace(with_claim(ONE).pods[0].spec, mounts=(("data", "/unusual"),)))
-UNRELATED_CLAIM = VolumeClaim("default", "other", "claim", "Bound", "pv", is_terminating=True)
+UNRELATED_CLAIM = VolumeClaim("default", "other", "claim", "pv", is_terminating=True)
 LOSS, UNKNOWN_DIRS = "stop data-loss:default/zk-0", "warn data-dirs-unknown"
 
 

@@ -91,7 +91,7 @@ def with_volumes(*, in_use, handles=()):
     volumes = tuple(
         PersistentVolume(name, name, driver="ebs", handle=h) for name, h in zip(names, handles, strict=True)
     )
-    claims = tuple(VolumeClaim("default", name, name, "Bound", name) for name in names)
+    claims = tuple(VolumeClaim("default", name, name, name) for name in names)
     case = THREE.node(volumes_in_use=tuple(f"kubernetes.io/csi/{name}" for name in in_use))
     case = case.add(make_other_pod("agent-1", spec=PodSpec(claims=names)))
     return case.also_read(claims={"default": seen(claims)}, volumes=seen(volumes))

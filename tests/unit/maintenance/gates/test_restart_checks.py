@@ -267,7 +267,7 @@ def test_everything_that_lacks_a_permission_is_one_line():
 
 @for_each({"new pod": row(replaces_pod=True, is_lost=True), "new container": row(replaces_pod=False, is_lost=False)})
 def test_terminating_pvc_is_lost_with_the_pod(replaces_pod, is_lost):
-    claim = VolumeClaim("default", "data", "claim", "Bound", "pv", is_terminating=True)
+    claim = VolumeClaim("default", "data", "claim", "pv", is_terminating=True)
     case = with_claim(ONE).also_read(claims={"default": seen((claim,))})
     reason = data_loss.data_loss_reason(case.snapshot, case.ensemble, case.pods[0], replaces_pod=replaces_pod)
     assert ("/data is on Terminating PVC data" in reason) is is_lost

@@ -363,7 +363,6 @@ class SimWorld(SimControllers):
             self.name,
             f"sts-{self.name}",
             replicas=self.desired_replicas,
-            ready_replicas=self.current_healthy,
             updated_replicas=sum(p.revision == self.update_revision for p in self.list_members()),
             current_revision=self.current_revision,
             update_revision=self.update_revision,
@@ -398,7 +397,7 @@ class SimWorld(SimControllers):
     def list_claims(self) -> tuple[VolumeClaim, ...]:
         names = self.volume_nodes if self.local_volumes else ()
         bound = {n: f"volume-{n}" if self.volume_nodes[n] else "" for n in names}
-        return tuple(VolumeClaim(self.namespace, f"data-{n}", f"claim-{n}", "", volume) for n, volume in bound.items())
+        return tuple(VolumeClaim(self.namespace, f"data-{n}", f"claim-{n}", volume) for n, volume in bound.items())
 
     def list_volumes(self) -> tuple[PersistentVolume, ...]:
         """Return the volumes of all ensembles in this world."""

@@ -267,7 +267,7 @@ def test_successor_can_preempt(case, expected):
 def with_local_volume(source):
     """Return a case whose pod has a PVC of this source, with a volume on node-1."""
     spec = {"volumes": [{"name": "data", **source}]}
-    claims = {"default": seen((VolumeClaim("default", "zk-0-data", "claim", "Bound", "pv"),))}
+    claims = {"default": seen((VolumeClaim("default", "zk-0-data", "claim", "pv"),))}
     volumes = seen((PersistentVolume("pv", "pv", bind_to("node-1"), driver="lvm"),))
     return make_case(spec, {}).also_read(claims=claims, volumes=volumes)
 

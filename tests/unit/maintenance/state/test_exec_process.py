@@ -33,7 +33,7 @@ SUCCEEDED = NodeCommandResult(ExecStatus.SUCCEEDED, 0)
 EARLIER_ZKTUI = f"""
 import os, pathlib, sys
 from zktui.core.interfaces import ClusterContext
-from zktui.core.interfaces.clock import SystemClock
+from zktui.util.system_clock import SystemClock
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.state.exec_process import ShellLauncher

@@ -175,7 +175,6 @@ class RolloutSimulator:
             current_revision=OLD_REVISION,
             updated_replicas=updated,
             replicas=self.replicas,
-            ready_replicas=self.replicas,
             pod_management=self.pod_management,
             available_replicas=sum(self.is_serving(name) and self.is_available(name) for name in self.servers),
             min_ready_seconds=self.min_ready_seconds,

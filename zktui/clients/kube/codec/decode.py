@@ -203,7 +203,6 @@ def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
         labels=meta.labels or NO_LABELS,
         replicas=1 if spec.replicas is None else spec.replicas,
         first_ordinal=spec.ordinals.start if spec.ordinals else 0,
-        ready_replicas=status.ready_replicas,
         available_replicas=status.available_replicas,
         updated_replicas=status.updated_replicas,
         generation=meta.generation,
@@ -218,7 +217,6 @@ def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
         selector=decode_selector(spec.selector),
         template_labels=template.labels,
         template=template.spec,
-        created_at=parse_timestamp(meta.creation_timestamp),
         override=parse_override_annotations(spec.template.metadata.annotations),
         original_partition=parse_original_partition((meta.annotations or {}).get(HELD_ANNOTATION, "")),
     )
@@ -281,10 +279,8 @@ def decode_claim(item: structs.PersistentVolumeClaim) -> VolumeClaim:
         namespace=item.metadata.namespace,
         name=item.metadata.name,
         uid=item.metadata.uid,
-        phase=item.status.phase,
         volume=item.spec.volume_name,
         storage_class=item.spec.storage_class_name or "",
-        capacity=parse_int_quantity((item.status.capacity or {}).get("storage", "0")),
         is_terminating=item.metadata.deletion_timestamp is not None,
     )
 

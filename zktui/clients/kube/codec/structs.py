@@ -395,7 +395,6 @@ class StatefulSetSpec(WireStruct):
 
 
 class StatefulSetStatus(WireStruct):
-    ready_replicas: int = 0
     available_replicas: int = 0
     updated_replicas: int = 0
     observed_generation: int = 0
@@ -452,14 +451,8 @@ class PersistentVolumeClaimSpec(WireStruct):
     storage_class_name: str | None = None
 
 
-class PersistentVolumeClaimStatus(WireStruct):
-    phase: str = ""
-    capacity: StringMap | None = None
-
-
 class PersistentVolumeClaim(KubeObject):
     spec: PersistentVolumeClaimSpec = msgspec.field(default_factory=PersistentVolumeClaimSpec)
-    status: PersistentVolumeClaimStatus = msgspec.field(default_factory=PersistentVolumeClaimStatus)
 
 
 class VolumeNodeAffinity(WireStruct):

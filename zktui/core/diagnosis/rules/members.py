@@ -236,3 +236,18 @@ def _attribute_to_run(problem: Problem, state: DownState, facts: Facts) -> Probl
         place=Place.RUN,
         is_repetition=False,
     )
+
+
+def attribute_to_rollout(problem: Problem, facts: Facts) -> Problem:
+    """Say that a member is absent because the rollout replaces it, unless it has a fault of its own."""
+    is_restarting = (facts.ensemble.namespace, problem.subject) == facts.activity.restarting
+    if not is_restarting or problem.code not in ABSENCE_CODES or problem.explanation is not None:
+        return problem
+    return replace(
+        problem,
+        severity=Severity.INFO,
+        summary=f"{problem.subject} is being restarted by the rollout",
+        evidence=(),
+        next_step="wait for the rollout, and stop no other member.",
+        command=None,
+    )

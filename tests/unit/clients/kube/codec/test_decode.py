@@ -338,7 +338,7 @@ def test_node_pdb_and_statefulset_fields() -> None:
     }
     statefulset = decode.decode_statefulset(to_struct(body, structs.StatefulSet))
     assert (statefulset.replicas, statefulset.partition, statefulset.template_labels) == (1, 2, {"app": "zk"})
-    assert (statefulset.min_ready_seconds, statefulset.ready_replicas, statefulset.available_replicas) == (30, 1, 0)
+    assert (statefulset.min_ready_seconds, statefulset.available_replicas) == (30, 0)
     assert statefulset.first_ordinal == 1
 
 
