@@ -55,9 +55,9 @@ def qualify(elections: Elections) -> str:
 
 
 def describe_length(losses: Sequence[QuorumLoss]) -> str:
-    """Return the total length of losses that have ended, and how well it is known."""
+    """Return the total length of the losses, and how well it is known."""
     duration = format_duration(sum(loss.seconds for loss in losses))
-    if any(loss.basis.is_lower_bound for loss in losses):
+    if any(loss.basis.is_lower_bound or loss.ended_at is None for loss in losses):
         return f"at least {duration}"
     if any(loss.basis is StartBasis.TIMEOUT for loss in losses):
         return f"an estimated {duration}"

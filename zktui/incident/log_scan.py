@@ -18,6 +18,7 @@ from zktui.logs.history import LogHistoryReader
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
 from zktui.readers.failures.log_tail import read_last_lines
+from zktui.util.structs import replace
 from zktui.util.text import parse_timestamp
 
 CHUNK_LINES = 1_000
@@ -50,7 +51,8 @@ class LogScan:
         self._sync_times: list[float] = []
 
     def list_events(self) -> list[IncidentEvent]:
-        return [event for event in self.scanner.list_events() if not self._is_effect_of_sync(event)]
+        events = [event for event in self.scanner.list_events() if not self._is_effect_of_sync(event)]
+        return list(map(_mark_quiet, events)) if self.is_quiet else events
 
     def _is_effect_of_sync(self, event: IncidentEvent) -> bool:
         if event.kind is not EventKind.DIGEST_MISMATCH or event.until - event.timestamp > SYNC_BURST_SECONDS:
@@ -119,3 +121,8 @@ class LogScan:
                 lines = await read_last_lines(self._logs, self.pod.key, self._container, log_range)
                 return any(is_server_info(line.text) for line in lines)
         return False
+
+
+def _mark_quiet(event: IncidentEvent) -> IncidentEvent:
+    changes = (replace(change, is_from_quiet_log=True) for change in event.role_changes)
+    return replace(event, role_changes=tuple(changes))

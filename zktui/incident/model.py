@@ -120,6 +120,8 @@ class RoleChange(Struct, frozen=True):
     """Whether the server waited in vain for its leader or its followers before it left."""
     leader: str | None = None
     """The first label of the lost leader's host name, if the log has it."""
+    is_from_quiet_log: bool = False
+    """Whether the log has no INFO lines, and so would not show that the server has joined again."""
 
 
 class RunStep(NamedTuple):

@@ -78,6 +78,10 @@ def find_quorum_losses(
     term = _Term(voters, sync_timeout)
     for change in _list_effective_changes(list_role_changes(events)):
         if change.kind in LEAVE_KINDS:
+            if term.has_ended_unlogged(change):
+                if term.has_lost_quorum:
+                    yield term.build_loss()
+                term = _Term(voters, sync_timeout)
             term.leave(change)
             continue
 
@@ -141,6 +145,13 @@ class _Term:
         self._began_at = began_at
         """None for the term that was in progress when the logs begin."""
         self._step_down: RoleChange | None = None
+
+    def has_ended_unlogged(self, change: RoleChange) -> bool:
+        """Return whether a synced server leaves long after departures that no log would show to be over."""
+        earlier = self.departures.values()
+        if change.has_failed or not earlier or not all(other.is_from_quiet_log for other in earlier):
+            return False
+        return all(change.timestamp - other.timestamp > SAME_ELECTION_SECONDS for other in earlier)
 
     def leave(self, change: RoleChange) -> None:
         if change.member in self.departures:

@@ -174,6 +174,8 @@ def _iter_start_notes(losses: Sequence[QuorumLoss], view: EnsembleView) -> Itera
         yield "It was longer: servers log a silent peer only after syncLimit × tickTime, which could not be read."
     if StartBasis.BEFORE_LOGS in bases:
         yield "It was longer: its first sign in the logs is a failed attempt to form a quorum."
+    if any(loss.ended_at is None for loss in losses[:-1]):
+        yield "It was longer: the logs do not show when an earlier loss ended."
     if StartBasis.AFTER_TROUBLE in bases:
         yield "It may have been longer: a member was failing before the servers logged the loss."
 

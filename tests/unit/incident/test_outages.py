@@ -196,6 +196,24 @@ async def test_observer_is_no_voter(scene, known_from):
     assert await scene.summarize() == "A member lost its connection to the leader."
 
 
+async def test_followers_that_reconnect_at_different_times_are_no_outage_at_the_level_warn(scene):
+    scene.world.logs.history.clear()
+    scene.log(10, 0, LOST)
+    scene.log(1800, 2, LOST)
+
+    assert await scene.summarize() == "A member lost its connection to the leader."
+
+
+async def test_two_elections_are_not_one_long_outage_at_the_level_warn(scene):
+    scene.world.logs.history.clear()
+    for second in (10, 1800):
+        scene.log(second, 0, LOST)
+        scene.log(second, 2, LOST)
+
+    await scene.summarize()
+    assert "lost 2 times; last day 1800" in scene.summary
+
+
 async def test_epoch_shows_the_elections_of_deleted_pods(scene):
     scene.created_at = BASE_TIME + 100
     current = scene.view.members[1].report.zxid.epoch
