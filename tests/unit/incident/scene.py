@@ -72,7 +72,7 @@ class Scene:
         self.log(9, 0, FOLLOWS, DIFF)
         self.log(9, 2, FOLLOWS, DIFF)
 
-    def drain_leader(self, second, *, election_seconds=1, is_logged=True):
+    def drain_leader(self, second, *, election_seconds=1, is_logged=True, node_steps=()):
         journal = FileJournal(get_journal_path(self.state_dir, RUN_ID))
         steps = (
             (-9, "plan", "", "", {"run": RUN_ID, "who": "ann", "nodes": ["node-2"]}),
@@ -83,8 +83,9 @@ class Scene:
             (2, "note", "zk-2", "uid-zk-2", {"code": "leader-changed"}),
             (4, "gone", "zk-1", "uid-zk-1", {}),
             (40, "rejoined", "zk-1", "new", {"was": "uid-zk-1"}),
+            *((offset, kind, "", "", data) for offset, kind, data in node_steps),
         )
-        for offset, kind, pod, uid, data in steps:
+        for offset, kind, pod, uid, data in sorted(steps, key=lambda step: step[0]):
             text = "Leader changed" if kind == "note" else kind
             journal.append(JournalEvent(0, BASE_TIME + second + offset, kind, text, "node-2", pod, uid, data))
         journal.close()

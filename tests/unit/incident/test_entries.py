@@ -41,6 +41,25 @@ async def test_planned_move_is_one_line_beside_its_run_and_its_election(scene):
     assert not any(entry.is_problem for entry in scene.entries)
 
 
+async def test_work_on_a_node_is_one_line_apart_from_a_failed_command(scene):
+    node_steps = [
+        (-5, "cordon", {}),
+        (41, "exec-end", {"status": "failed"}),
+        (45, "exec-end", {"status": "succeeded"}),
+        (50, "work", {"outcome": "completed", "until": "rebooted"}),
+        (51, "uncordon", {}),
+    ]
+    scene.drain_leader(720, node_steps=node_steps)
+    report_node(scene, 725, "NodeNotSchedulable")
+
+    await scene.summarize()
+    assert [(second, text) for second, member, text in scene.list_lines() if not member] == [
+        (715, "Maintenance 20260921-140320-aaaa by ann: 1 node"),
+        (715, "node-2 cordoned for 56s, and rebooted"),
+        (761, "exec-end"),
+    ]
+
+
 async def test_election_that_only_the_journal_has_is_counted_and_listed(scene):
     scene.start()
     scene.drain_leader(720, is_logged=False)

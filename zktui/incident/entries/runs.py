@@ -64,7 +64,7 @@ def _is_bookkeeping(event: IncidentEvent) -> bool:
 
 def _list_node_events(remaining: RemainingEvents, steps: Sequence[IncidentEvent], node: str) -> list[IncidentEvent]:
     """Return the run's steps on a node, and the node's ordinary Events of that time."""
-    own = [step for step in steps if step.kind in _NODE_KINDS and step.node == node]
+    own = [step for step in steps if step.kind in _NODE_KINDS and step.node == node and not _is_failed_command(step)]
     if not own:
         return []
     start = own[0].timestamp - CLOCK_SLACK
@@ -86,7 +86,23 @@ def _describe_node(node: str, events: Sequence[IncidentEvent]) -> str:
         text = f"{node} cordoned"
     else:
         text = f"{node} uncordoned" if uncordons else f"{node} under maintenance"
-    return f"{text}, and rebooted" if any(event.kind == "Rebooted" for event in events) else text
+    work = next(filter(None, map(_get_completed_work, events)), None)
+    return f"{text}, and {work}" if work else text
+
+
+def _get_completed_work(event: IncidentEvent) -> str | None:
+    """Return what has happened to the node. Its Events are read only while it has a member."""
+    if event.kind == "Rebooted":
+        return "rebooted"
+    data = event.step.entry.data if event.step is not None and event.kind is JournalKind.WORK else {}
+    is_completed = data.get("outcome") == "completed" and data.get("until") in ("rebooted", "replaced")
+    return str(data["until"]) if is_completed else None
+
+
+def _is_failed_command(event: IncidentEvent) -> bool:
+    if event.step is None or event.kind is not JournalKind.EXEC_END:
+        return False
+    return event.step.entry.data.get("status") != "succeeded"
 
 
 def _iter_moves(steps: Sequence[IncidentEvent]) -> Iterator[list[IncidentEvent]]:
