@@ -8,6 +8,8 @@ from zktui.incident.entries.entry import Entry, RemainingEvents
 from zktui.incident.expected import CLOCK_SLACK
 from zktui.incident.model import EventKind, EventSource, IncidentEvent
 from zktui.incident.timeline import sort_events
+from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome
+from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import ORDINARY_NOTE_CODES, JournalKind
 from zktui.util.text import format_count, format_duration
 
@@ -94,15 +96,20 @@ def _get_completed_work(event: IncidentEvent) -> str | None:
     """Return what has happened to the node. Its Events are read only while it has a member."""
     if event.kind == "Rebooted":
         return "rebooted"
-    data = event.step.entry.data if event.step is not None and event.kind is JournalKind.WORK else {}
-    is_completed = data.get("outcome") == "completed" and data.get("until") in ("rebooted", "replaced")
+    if event.step is None or event.kind is not JournalKind.WORK:
+        return None
+    data = event.step.entry.data
+    is_completed = data.get("outcome") == WorkOutcome.COMPLETED and data.get("until") in (
+        Until.REBOOTED,
+        Until.REPLACED,
+    )
     return str(data["until"]) if is_completed else None
 
 
 def _is_failed_command(event: IncidentEvent) -> bool:
     if event.step is None or event.kind is not JournalKind.EXEC_END:
         return False
-    return event.step.entry.data.get("status") != "succeeded"
+    return event.step.entry.data.get("status") != ExecStatus.SUCCEEDED
 
 
 def _iter_moves(steps: Sequence[IncidentEvent]) -> Iterator[list[IncidentEvent]]:
