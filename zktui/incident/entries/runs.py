@@ -99,11 +99,10 @@ def _get_completed_work(event: IncidentEvent) -> str | None:
     if event.step is None or event.kind is not JournalKind.WORK:
         return None
     data = event.step.entry.data
-    is_completed = data.get("outcome") == WorkOutcome.COMPLETED and data.get("until") in (
-        Until.REBOOTED,
-        Until.REPLACED,
-    )
-    return str(data["until"]) if is_completed else None
+    if data.get("outcome") != WorkOutcome.COMPLETED:
+        return None
+    until = data.get("until")
+    return str(until) if until in (Until.REBOOTED, Until.REPLACED) else None
 
 
 def _is_failed_command(event: IncidentEvent) -> bool:
