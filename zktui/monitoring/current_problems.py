@@ -8,6 +8,8 @@ from zktui.core.diagnosis.diagnose import diagnose_all
 from zktui.core.diagnosis.problem import Problem
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.monitoring.activity import read_activity, read_leases
+from zktui.monitoring.client_access import read_access
+from zktui.monitoring.combined_health import combine_healths
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.readers.health.measure import measure_health
 from zktui.session import Session
@@ -24,5 +26,8 @@ async def measure_problems(session: Session, key: EnsembleKey) -> tuple[Problem,
 
     cluster = session.store.rebuild_view()
     view = replace(cluster, ensembles=(cluster.get_ensemble(key) or ensemble,))
-    lookups, activity = await asyncio.gather(MemberLookups(session).read(view), read_activity(session, view, leases))
-    return diagnose_all(view, lookups, activity, {key: health})[key]
+    lookups, activity, accesses = await asyncio.gather(
+        MemberLookups(session).read(view), read_activity(session, view, leases), read_access(session, view)
+    )
+    healths = combine_healths(view, {key: health}, accesses, histories={}, investigations={})
+    return diagnose_all(view, lookups, activity, healths)[key]

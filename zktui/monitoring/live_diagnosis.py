@@ -13,9 +13,13 @@ from zktui.core.health.model import Health
 from zktui.core.kube.events import ObservedEvent
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.monitoring.activity import READ_TIMEOUT
+from zktui.monitoring.client_access import AccessMonitor
+from zktui.monitoring.combined_health import combine_healths
 from zktui.monitoring.first_seen import FirstSeenTracker
+from zktui.monitoring.investigator import Investigator
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.monitoring.other_runs import RunScanner
+from zktui.monitoring.recent_history import HistoryMonitor
 from zktui.monitoring.run_activity import RunActivity
 from zktui.readers.health.monitor import HealthMonitor
 from zktui.session import Session
@@ -37,6 +41,9 @@ class LiveDiagnosis:
         self._health_boundary = health_boundary
         self._health_monitor = HealthMonitor(session.members, session.cluster, session.clock)
         self._healths: Mapping[EnsembleKey, Health] = {}
+        self._access_monitor = AccessMonitor(session)
+        self._history_monitor = HistoryMonitor(session)
+        self._investigator = Investigator(session)
         self._lookups = MemberLookups(session)
 
         self.load = self._health_monitor.load
@@ -59,10 +66,16 @@ class LiveDiagnosis:
 
         The `displayed` ensemble is read first. `restarting` is the member that this process's rollout is replacing.
         """
-        with self._health_boundary():
-            self._healths = self._health_monitor.update(view, displayed)
-        lookups = self._lookups.update(view, displayed)
         activity = replace(self.activity.combine(), restarting=restarting)
+        with self._health_boundary():
+            self._healths = combine_healths(
+                view,
+                healths=self._health_monitor.update(view, displayed),
+                accesses=self._access_monitor.update(view, displayed),
+                histories=self._history_monitor.update(view, displayed, activity),
+                investigations=self._investigator.update(view, displayed, self.problems, activity),
+            )
+        lookups = self._lookups.update(view, displayed)
 
         self.problems = diagnose_all(view, lookups, activity, self._healths)
         self.first_seen.update(view, self.problems)
@@ -90,4 +103,7 @@ class LiveDiagnosis:
 
     async def close(self) -> None:
         await self._lookups.close()
+        await self._investigator.close()
+        await self._history_monitor.close()
+        await self._access_monitor.close()
         await self._health_monitor.close()

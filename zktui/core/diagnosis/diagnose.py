@@ -8,7 +8,7 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.causes import NODE_NOT_READY
 from zktui.core.diagnosis.facts import NO_ACTIVITY, Activity, Facts, Lookup
 from zktui.core.diagnosis.problem import Problem
-from zktui.core.diagnosis.rules import activity, clients, data, members, quorum_loss, topology
+from zktui.core.diagnosis.rules import access, activity, clients, data, history, members, quorum_loss, topology
 from zktui.core.health.model import UNMEASURED, Health
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.util.structs import replace
@@ -22,6 +22,8 @@ RULES: tuple[Callable[[Facts], Iterable[Problem]], ...] = (
     members.find_missing_members,
     members.find_down_members,
     members.find_restarting_members,
+    access.find_access_problems,
+    history.find_repeated_problems,
     clients.find_client_problems,
     members.find_failing_sidecars,
     topology.find_voter_conflicts,

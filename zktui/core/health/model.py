@@ -7,6 +7,9 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
+from zktui.core.health.access import ClientAccess
+from zktui.core.health.history import RecentHistory
+from zktui.core.health.investigation import Investigation
 from zktui.core.zookeeper.data_comparison import DataComparison
 
 
@@ -68,6 +71,9 @@ class Health(Struct, frozen=True, kw_only=True):
     clients_at_limit: Mapping[str, tuple[ClientAtLimit, ...]] = {}
     """Looked up only for members that refuse connections."""
     data: DataComparison | None = None
+    access: ClientAccess = ClientAccess()
+    history: RecentHistory = RecentHistory()
+    investigation: Investigation = Investigation()
 
     def has_level(self, level: SignalLevel) -> bool:
         """Return whether any signal that takes several readings has this level."""

@@ -92,7 +92,7 @@ class LookupReader:
 
     async def _list_pod_events(self, pod: Pod) -> tuple[ObservedEvent, ...]:
         """List the pod's Events, unless they can add nothing to its status."""
-        has_never_failed = pod.phase == "Running" and not pod.list_exits(0.0)
+        has_never_failed = pod.ready and not pod.list_exits(0.0)
         if has_never_failed or pod.is_terminating or pod.reason == "Unschedulable":
             return ()
         return await self._list_events(pod.namespace, pod.uid)

@@ -17,7 +17,9 @@ from zktui.core.diagnosis.member_state import (
     iter_missing_pods,
     iter_missing_voters,
 )
+from zktui.core.diagnosis.peer_faults import explain_peer_fault
 from zktui.core.diagnosis.problem import Cause, Place, Problem, Severity, SubjectKind
+from zktui.core.diagnosis.syncs import explain_sync
 from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -100,7 +102,11 @@ def _build_container_problem(code: str, predicate: str, pod: Pod, container: str
 def _build_down_problem(member: Member, state: DownState, facts: Facts) -> Problem:
     pod = member.pod
     down = DownMember(state, pod.name, member.myid, pod)
-    cause = find_cause(pod, state, facts)
+    looking_cause = None
+    if state is DownState.NO_LEADER:
+        looking_cause = explain_sync(member, facts) or explain_peer_fault(member, facts)
+    cause = looking_cause or find_cause(pod, state, facts)
+    predicate = "does not serve" if looking_cause else _describe_state(member, state, has_cause=cause is not None)
     quote = None if state.lacks_node or pod.is_terminating else facts.get_lookup(pod).quote
     has_only_state = state is DownState.NODE_DOWN or (cause is None and quote is None)
     is_silent = state in (DownState.UNRESPONSIVE, DownState.NO_CONTACT)
@@ -111,7 +117,7 @@ def _build_down_problem(member: Member, state: DownState, facts: Facts) -> Probl
         severity=Severity.WARNING,
         kind=SubjectKind.MEMBER,
         subject=pod.name,
-        summary=f"{pod.name} {_describe_state(member, state, has_cause=cause is not None)}",
+        summary=f"{pod.name} {predicate}",
         evidence=(f"Last poll: {shorten_message(error)}",) if is_silent and error else (),
         quote=quote,
         next_step=describe_remedy(down, facts),

@@ -1,0 +1,11 @@
+"""Explains a member that does not serve by its way to the other members."""
+
+from __future__ import annotations
+
+from zktui.core.diagnosis.facts import Facts
+from zktui.core.diagnosis.problem import Cause
+from zktui.core.zookeeper.types import Member
+
+
+def explain_peer_fault(member: Member, facts: Facts) -> Cause | None:
+    return None
