@@ -55,6 +55,7 @@ from zktui.operations.checks.rules.fixes import (
     list_patchable_groups,
 )
 from zktui.operations.checks.rules.missing_voters import advise_on_leftovers, find_missing_voters
+from zktui.operations.checks.rules.stuck_pods import advise_on_stuck_pods
 from zktui.util.text import format_count, join_names, summarize_names
 
 
@@ -78,6 +79,7 @@ def _check_members(inventory: Inventory) -> Check:
         advice += (
             " A PDB counts a Ready pod even if it is no voter. Add its server to the voter list, or scale it away."
         )
+    advice = " ".join((advice, *advise_on_stuck_pods(inventory)))
     general_advice = (
         "Each member that is down reduces the number of failures that the ensemble tolerates. Keep an odd number "
         "of voters, all of them up."
