@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Iterator
 
-from zktui.core.kube.events import ObservedEvent, decode_event
+from zktui.core.kube.events import ObservedEvent, decode_event, is_kubelet_eviction
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured
 from zktui.incident.episodes import EPISODE_GAP
@@ -23,7 +23,6 @@ _ROUTINE_REASONS = frozenset(
 """The Event reasons that are irrelevant to an incident."""
 _REASON_DESCRIPTIONS = {
     "FailedScheduling": "Cannot be scheduled",
-    "Evicted": "Evicted by the kubelet",
     "Preempted": "Preempted by a higher-priority pod",
     "TaintManagerEviction": "Evicted because of a node taint",
     "OOMKilling": "Process killed: out of memory",
@@ -100,7 +99,7 @@ def _is_continuous(event: ObservedEvent, seconds: float) -> bool:
 
 def _convert_occurrence(event: ObservedEvent, time: float, lifecycles: Lifecycles) -> IncidentEvent:
     message = " ".join(event.message.split()).removesuffix(":")
-    text = _describe_event(event.reason, message)
+    text = _describe_event(event, message)
     is_abnormal = event.is_warning and not lifecycles.explains(event, time)
     converted = IncidentEvent(
         timestamp=time,
@@ -118,8 +117,10 @@ def _convert_occurrence(event: ObservedEvent, time: float, lifecycles: Lifecycle
     return converted
 
 
-def _describe_event(reason: str, message: str) -> str:
-    if message and reason in _SELF_EXPLANATORY_REASONS:
+def _describe_event(event: ObservedEvent, message: str) -> str:
+    if message and event.reason in _SELF_EXPLANATORY_REASONS:
         return message
-    description = _REASON_DESCRIPTIONS.get(reason, reason)
+    description = _REASON_DESCRIPTIONS.get(event.reason, event.reason)
+    if is_kubelet_eviction(event):
+        description = "Evicted by the kubelet"
     return f"{description}: {message}" if message else description

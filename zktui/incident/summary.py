@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 
 from zktui.core.cache.view import EnsembleView
-from zktui.core.diagnosis.problem import Problem, Severity, drop_repetitions
+from zktui.core.diagnosis.problem import Problem, Severity
+from zktui.core.diagnosis.repetitions import drop_repetitions
 from zktui.core.zookeeper.log_quote import iter_quote_blocks
 from zktui.incident.collect import IncidentEvidence
 from zktui.incident.findings import Elections, Findings, summarize_timeline

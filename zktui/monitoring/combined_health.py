@@ -10,6 +10,7 @@ from zktui.core.zookeeper.types import EnsembleKey
 from zktui.monitoring.client_access import Accesses
 from zktui.monitoring.investigator import Investigations
 from zktui.monitoring.recent_history import Histories
+from zktui.readers.failures.evictions import Evictions
 from zktui.util.structs import replace
 
 
@@ -18,6 +19,7 @@ def combine_healths(
     healths: Mapping[EnsembleKey, Health],
     accesses: Accesses,
     histories: Histories,
+    evictions: Evictions,
     investigations: Investigations,
 ) -> Mapping[EnsembleKey, Health]:
     combined: dict[EnsembleKey, Health] = {}
@@ -27,6 +29,7 @@ def combine_healths(
             healths.get(key, UNMEASURED),
             access=accesses.get(key, UNMEASURED.access),
             history=histories.get(key, UNMEASURED.history),
+            evictions=evictions.get(key, UNMEASURED.evictions),
             investigation=investigations.get(key, UNMEASURED.investigation),
         )
     return combined

@@ -11,6 +11,7 @@ from zktui.monitoring.activity import read_activity, read_leases
 from zktui.monitoring.client_access import read_access
 from zktui.monitoring.combined_health import combine_healths
 from zktui.monitoring.member_lookups import MemberLookups
+from zktui.readers.failures.evictions import EvictionReader
 from zktui.readers.health.measure import measure_health
 from zktui.session import Session
 from zktui.util.structs import replace
@@ -26,8 +27,11 @@ async def measure_problems(session: Session, key: EnsembleKey) -> tuple[Problem,
 
     cluster = session.store.rebuild_view()
     view = replace(cluster, ensembles=(cluster.get_ensemble(key) or ensemble,))
-    lookups, activity, accesses = await asyncio.gather(
-        MemberLookups(session).read(view), read_activity(session, view, leases), read_access(session, view)
+    lookups, activity, accesses, evictions = await asyncio.gather(
+        MemberLookups(session).read(view),
+        read_activity(session, view, leases),
+        read_access(session, view),
+        EvictionReader(session.objects, session.clock).read(view),
     )
-    healths = combine_healths(view, {key: health}, accesses, histories={}, investigations={})
+    healths = combine_healths(view, {key: health}, accesses, histories={}, evictions=evictions, investigations={})
     return diagnose_all(view, lookups, activity, healths)[key]

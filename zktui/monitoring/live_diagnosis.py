@@ -21,6 +21,7 @@ from zktui.monitoring.member_lookups import MemberLookups
 from zktui.monitoring.other_runs import RunScanner
 from zktui.monitoring.recent_history import HistoryMonitor
 from zktui.monitoring.run_activity import RunActivity
+from zktui.readers.failures.evictions import EvictionReader
 from zktui.readers.health.monitor import HealthMonitor
 from zktui.session import Session
 from zktui.util.structs import replace
@@ -43,6 +44,7 @@ class LiveDiagnosis:
         self._healths: Mapping[EnsembleKey, Health] = {}
         self._access_monitor = AccessMonitor(session)
         self._history_monitor = HistoryMonitor(session)
+        self._evictions = EvictionReader(session.objects, session.clock)
         self._investigator = Investigator(session)
         self._lookups = MemberLookups(session)
 
@@ -73,6 +75,7 @@ class LiveDiagnosis:
                 healths=self._health_monitor.update(view, displayed),
                 accesses=self._access_monitor.update(view, displayed),
                 histories=self._history_monitor.update(view, displayed, activity),
+                evictions=self._evictions.update(view),
                 investigations=self._investigator.update(view, displayed, self.problems, activity),
             )
         lookups = self._lookups.update(view, displayed)
@@ -104,6 +107,7 @@ class LiveDiagnosis:
     async def close(self) -> None:
         await self._lookups.close()
         await self._investigator.close()
+        await self._evictions.close()
         await self._history_monitor.close()
         await self._access_monitor.close()
         await self._health_monitor.close()

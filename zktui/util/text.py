@@ -132,6 +132,11 @@ def capitalize_first(phrase: str) -> str:
     return phrase[:1].upper() + phrase[1:]
 
 
+def lower_first(sentence: str) -> str:
+    """Turn a sentence that does not start with a name into a phrase."""
+    return sentence[:1].lower() + sentence[1:]
+
+
 def to_sentence(text: str) -> str:
     """End the text with one period. Its first letter stays as it is, because it may belong to a name."""
     return f"{text.rstrip('.')}."

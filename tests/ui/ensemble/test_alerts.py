@@ -354,3 +354,21 @@ async def test_unchanged_alert_is_not_repainted(
             world.poll(UNREACHABLE, UNREACHABLE, UNREACHABLE)
             get_app(pilot).painter.paint(world.store.rebuild_view())
         assert refreshes == []
+
+
+@pytest.mark.sweep(keep=1)
+@pytest.mark.parametrize("size", [(80, 23), (120, 36), (80, 20)])
+async def test_banner_shows_the_next_step_of_its_worst_problem_only(world, session, size):
+    world.upsert(SourceKind.NODES, make_node("node-1", ready=None))
+    world.upsert(SourceKind.PODS, world.make_pod(2, "node-2"))
+    world.poll(UNREACHABLE, LEADER, FOLLOWER)
+    async with ZktuiApp(session).run_test(size=size) as pilot:
+        await wait_for_paint(pilot)
+        world.clock.advance(MINOR_ALERT_DELAY)
+        world.poll(UNREACHABLE, LEADER, FOLLOWER)
+        await wait_for_paint(pilot)
+
+        text = read_screen(pilot)
+        assert text.count("▲ ") > 2
+        assert text.count("Next:") == 1
+        assert "Next: restore node node-1." in text

@@ -22,7 +22,7 @@ async def test_tabs_replace_a_cleared_alert_after_a_scroll(world, session, monke
             world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE)
             await wait_for_paint(pilot)
             world.clock.advance(MINOR_ALERT_DELAY)
-        await wait_until(pilot, lambda: "1 Ensemble" in read_screen(pilot).splitlines()[3])
+        await wait_until(pilot, lambda: "1 Ensemble" in read_screen(pilot).splitlines()[5])
         await wait_for_paint(pilot)
         screen = get_main_screen(pilot)
         monkeypatch.setattr(app, "_display", record_update)

@@ -21,7 +21,7 @@ from zktui.util.text import format_rfc3339
 async def test_banner_counts_what_does_not_fit_and_a_key_shows_it(world, session):
     world.set_ensemble(members=5, nodes=5)
     for ordinal in range(5):
-        restart_often(world, ordinal)
+        restart_often(world, ordinal, make_exit(reason="OOMKilled", memory_limit=f"{ordinal + 1}Gi"))
 
     async with ZktuiApp(session).run_test(size=(80, 23)) as pilot:
         await wait_for_paint(pilot)

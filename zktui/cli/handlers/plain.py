@@ -18,7 +18,8 @@ from zktui.cli.handlers.sync import sync_or_warn
 from zktui.config.settings import READ_ONLY_REASON_VARIABLE
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.diagnose import Diagnosis
-from zktui.core.diagnosis.problem import Problem, SubjectKind, drop_repetitions
+from zktui.core.diagnosis.problem import Problem, SubjectKind
+from zktui.core.diagnosis.repetitions import drop_repetitions
 from zktui.core.diagnosis.rules.quorum_loss import QUORUM_CODES
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.monitoring.live_diagnosis import LiveDiagnosis

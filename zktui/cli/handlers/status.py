@@ -25,6 +25,7 @@ from zktui.monitoring.investigator import investigate
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.monitoring.quick_health import read_quick_health
 from zktui.monitoring.recent_history import read_history
+from zktui.readers.failures.evictions import EvictionReader
 from zktui.readers.load.client_count import recount_clients
 from zktui.readers.waits import (
     FIRST_POLL_TIMEOUT,
@@ -121,17 +122,20 @@ async def _read_diagnosis(session: Session, view: ClusterView, early: _EarlyRead
     )
     accesses = {**early.accesses, **late_accesses}
     activity = await read_activity(session, view, {**early.leases, **late_leases})
-    lookups, quick_healths, histories = await asyncio.gather(
-        MemberLookups(session).read(view), read_quick_health(session, view), read_history(session, view, activity)
+    lookups, quick_healths, histories, evictions = await asyncio.gather(
+        MemberLookups(session).read(view),
+        read_quick_health(session, view),
+        read_history(session, view, activity),
+        EvictionReader(session.objects, session.clock).read(view),
     )
 
-    healths = combine_healths(view, quick_healths, accesses, histories, investigations={})
+    healths = combine_healths(view, quick_healths, accesses, histories, evictions, investigations={})
     diagnosis = diagnose_all(view, lookups, activity, healths)
     if not sys.stdout.isatty():  # A script may call `status` all the time, and must not cause an exec each time.
         return diagnosis
 
     investigations = await investigate(session, view, diagnosis, activity)
-    healths = combine_healths(view, quick_healths, accesses, histories, investigations)
+    healths = combine_healths(view, quick_healths, accesses, histories, evictions, investigations)
     return diagnose_all(view, lookups, activity, healths)
 
 

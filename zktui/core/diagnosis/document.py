@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import zip_longest
 
-from zktui.core.diagnosis.problem import Problem, Severity, drop_repetitions
+from zktui.core.diagnosis.problem import Problem, Severity
+from zktui.core.diagnosis.repetitions import drop_repeated_advice, drop_repetitions
 from zktui.util.document import BULLET, FAILED, WARNING, Block, Command, Paragraph, Styled, TextStyle
 from zktui.util.text import capitalize_first, to_sentence
 
@@ -25,7 +26,7 @@ def iter_problem_blocks(problems: Iterable[Problem]) -> Iterator[Block]:
 
 def iter_detail_blocks(problem: Problem) -> Iterator[Paragraph | Command]:
     """Yield all that follows the problem's message."""
-    yield from _iter_evidence(problem, first_quoted={})
+    yield from _iter_evidence(drop_repeated_advice(problem), first_quoted={})
     yield from _iter_advice(problem)
 
 

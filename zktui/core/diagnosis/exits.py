@@ -205,6 +205,7 @@ def explain_exit(pod: Pod, container: str, lookup: Lookup) -> Cause | None:
         evidence=history + _quote_probe_failure(ended, lookup.events, (verdict.probe,)),
         next_step=f"check what the {verdict.probe} probe tests, and whether it allows enough time.",
         command=format_describe_command(pod),
+        is_symptom=True,
     )
 
 
@@ -239,7 +240,7 @@ def _explain_exit_code(pod: Pod, ended: ContainerExit, text: str, evidence: tupl
         init = pod.init_container
         running_since = init.running_since if init is not None else pod.get_start_time(ended.container)
         command = format_log_command(pod, ended.container, previous=running_since is not None)
-    return Cause("Exited", text, evidence, next_step, command)
+    return Cause("Exited", text, evidence, next_step, command, is_symptom=True)
 
 
 def _describe_history(pod: Pod, ended: ContainerExit) -> tuple[str, ...]:

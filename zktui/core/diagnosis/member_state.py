@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from zktui.core.advice.command_hints import format_kubectl
+from zktui.core.advice.command_hints import format_kubectl, format_zktui
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.problem import Place
 from zktui.core.diagnosis.voter_list import get_pod_name, is_group_host
@@ -153,7 +153,7 @@ def describe_remedy(down: DownMember, facts: Facts) -> str:
         case DownState.CRASHED:
             return f"read the last log of {name} for the error."
         case DownState.NODE_DOWN if down.pod is not None:
-            return f"restore node {facts.find_dead_node(down.pod)}."
+            return describe_node_remedy(down.pod, facts.find_dead_node(down.pod) or down.pod.node)
         case DownState.NO_POD:
             return f"check the replicas and events of {join_names(facts.ensemble.owner_names)}."
         case DownState.NO_LEADER:
@@ -164,12 +164,21 @@ def describe_remedy(down: DownMember, facts: Facts) -> str:
             return f"check the events of pod {name}."
 
 
+def describe_node_remedy(pod: Pod, node: str) -> str:
+    """Return the next step for a pod whose node is NotReady. Only that node's kubelet can confirm a deletion."""
+    if not pod.is_terminating:
+        return f"restore node {node}."
+    return f"restore node {node}, or power it off and mark it out of service. Until then, {pod.name} is not replaced."
+
+
 def format_inspect_command(down: DownMember, facts: Facts) -> str:
-    """Return a read-only kubectl command that shows more."""
+    """Return a read-only command that shows more."""
     pod = down.pod
     ensemble = facts.ensemble
     if pod is None:
         return format_kubectl("describe", ensemble.owner_names[0], namespace=ensemble.namespace)
+    if down.state is DownState.NODE_DOWN and pod.is_terminating:
+        return format_zktui("check", "deploy", "--ensemble", ensemble.name, namespace=ensemble.namespace)
     if down.state is DownState.NODE_DOWN:
         return format_kubectl("describe", "node", facts.find_dead_node(pod) or pod.node)
 

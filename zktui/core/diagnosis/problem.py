@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable
 
 from msgspec import Struct
 
@@ -40,7 +39,7 @@ class Place(enum.Enum):
 
 
 class Cause(Struct, frozen=True):
-    """What Kubernetes says about a pod or a container that fails."""
+    """Why a member fails, according to Kubernetes, its log or a test."""
 
     reason: str
     """One stable word, such as OOMKilled, LivenessProbe or FailedMount."""
@@ -49,6 +48,8 @@ class Cause(Struct, frozen=True):
     evidence: tuple[str, ...] = ()
     next_step: str | None = None
     command: str | None = None
+    is_symptom: bool = False
+    """Whether it only says how a container ended, so that an error in its log is the better explanation."""
 
 
 class Problem(Struct, frozen=True, kw_only=True):
@@ -66,7 +67,7 @@ class Problem(Struct, frozen=True, kw_only=True):
     """What to do, in words that follow "Next:"."""
     command: str | None = None
     caution: str | None = None
-    """A sentence on what not to do."""
+    """A sentence on what not to do, or not to rely on."""
     cause: Cause | None = None
     evidence: tuple[str, ...] = ()
     quote: LogQuote | None = None
@@ -85,14 +86,10 @@ class Problem(Struct, frozen=True, kw_only=True):
 
     @property
     def explanation(self) -> str | None:
-        """Kubernetes' reason and then the quote as one line, or None if there is neither."""
+        """The cause and then the quote as one line, or None if there is neither."""
         parts: list[str] = []
         if self.cause is not None:
             parts.append(self.cause.text)
         if self.quote is not None:
             parts.append(self.quote.describe())
         return "; ".join(parts) or None
-
-
-def drop_repetitions(problems: Iterable[Problem]) -> list[Problem]:
-    return [problem for problem in problems if not problem.is_repetition]

@@ -10,6 +10,7 @@ from msgspec import Struct
 from zktui.core.health.access import ClientAccess
 from zktui.core.health.history import RecentHistory
 from zktui.core.health.investigation import Investigation
+from zktui.core.kube.events import ObservedEvent
 from zktui.core.zookeeper.data_comparison import DataComparison
 
 
@@ -74,6 +75,8 @@ class Health(Struct, frozen=True, kw_only=True):
     access: ClientAccess = ClientAccess()
     history: RecentHistory = RecentHistory()
     investigation: Investigation = Investigation()
+    evictions: Mapping[str, tuple[ObservedEvent, ...]] = {}
+    """The `Evicted` Events of all pods that have had the name. They are read only for a young pod."""
 
     def has_level(self, level: SignalLevel) -> bool:
         """Return whether any signal that takes several readings has this level."""

@@ -9,6 +9,8 @@ from msgspec import Struct
 from zktui.core.kube.unstructured import Unstructured, find_timestamp, get_int, get_message, get_text
 
 NODE_EVENTS_NAMESPACE = "default"
+EVICTED = "Evicted"
+"""The reason of the Event, and of the pod's status, after an eviction by the kubelet."""
 
 
 class ObservedEvent(Struct, frozen=True, kw_only=True):
@@ -48,6 +50,11 @@ def decode_event(document: Unstructured) -> ObservedEvent:
         last_seen=find_timestamp(document, ("series", "lastObservedTime"), ("lastTimestamp",), ("eventTime",)),
         created_at=find_timestamp(document, ("metadata", "creationTimestamp")),
     )
+
+
+def is_kubelet_eviction(event: ObservedEvent) -> bool:
+    """Karpenter gives its own evictions the same reason, but not as a warning."""
+    return event.reason == EVICTED and event.is_warning
 
 
 def select_own_events(events: Iterable[ObservedEvent], uid: str) -> list[ObservedEvent]:

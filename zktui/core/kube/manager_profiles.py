@@ -25,6 +25,7 @@ class Setting(enum.Enum):
     POD_MANAGEMENT = enum.auto()
     PROBES = enum.auto()
     PUBLISH_NOT_READY = enum.auto()
+    REPLICAS = enum.auto()
     RESOURCES = enum.auto()
     RETENTION = enum.auto()
     SERVER_LIST = enum.auto()
@@ -102,6 +103,7 @@ def _list_pravega_fields(spec: str, pod: str) -> dict[Setting, str]:
         Setting.DNS_CACHE: f"SERVER_JVMFLAGS in {pod}.env, and the file in {spec}.volumes and volumeMounts",
         Setting.HEAP: f"ZK_SERVER_HEAP in {pod}.env, in MiB, or {pod}.resources",
         Setting.PLACEMENT: f"{pod}.affinity",
+        Setting.REPLICAS: f"{spec}.replicas",
         Setting.RESOURCES: f"{pod}.resources",
         Setting.STORAGE: f"{spec}.persistence",
         Setting.USER: f"{pod}.securityContext",
@@ -175,6 +177,7 @@ STRIMZI = Profile(
         Setting.DNS_CACHE: "spec.zookeeper.jvmOptions",
         Setting.LOGGING: "spec.zookeeper.logging",
         Setting.PLACEMENT: "spec.zookeeper.template.pod.affinity",
+        Setting.REPLICAS: "spec.zookeeper.replicas",
         **dict.fromkeys((Setting.RESOURCES, Setting.HEAP), "spec.zookeeper.resources"),
         **dict.fromkeys((Setting.STORAGE, Setting.RETENTION), "spec.zookeeper.storage"),
         Setting.USER: "spec.zookeeper.template.pod.securityContext",
@@ -195,6 +198,7 @@ STACKABLE = Profile(
         Setting.DNS_CACHE: "spec.servers.configOverrides, security.properties",
         Setting.LOGGING: "spec.servers.config.logging",
         Setting.PLACEMENT: "spec.servers.config.affinity",
+        Setting.REPLICAS: "the replicas of spec.servers.roleGroups",
         **dict.fromkeys((Setting.PROBES, Setting.USER), "spec.servers.podOverrides"),
         **dict.fromkeys((Setting.RESOURCES, Setting.HEAP), "spec.servers.config.resources"),
         **dict.fromkeys((Setting.STORAGE, Setting.RETENTION), "spec.servers.config.resources.storage"),

@@ -49,9 +49,12 @@ class _ParentResource(NamedTuple):
     name: str = ""
 
 
-def find_operator(workload: object, pod_labels: Labels, custom_set: OwnerReference | None = None) -> Manager | None:
-    """Return the operator's resource behind a workload, or None. `custom_set` is a custom resource that owns pods."""
-    parent = _find_parent_resource(workload, pod_labels, custom_set)
+def find_operator(workload: object, pod_labels: Labels, owner: OwnerReference | None = None) -> Manager | None:
+    """Return the operator's resource behind a workload, or None.
+
+    `owner` is a custom resource that owns the pods or their StatefulSet, for a caller without the workload's document.
+    """
+    parent = _find_parent_resource(workload, pod_labels, owner)
     for profile in OPERATORS:
         if profile.api_group and profile.api_group not in parent.group.split("."):
             continue
@@ -67,18 +70,18 @@ def find_operator(workload: object, pod_labels: Labels, custom_set: OwnerReferen
     return Manager(managed_by, name="") if managed_by.endswith("operator") else None
 
 
-def _find_parent_resource(workload: object, pod_labels: Labels, custom_set: OwnerReference | None) -> _ParentResource:
-    for owner in get_objects(workload, "metadata", "ownerReferences"):
-        if get_bool(owner, "controller"):
-            return _ParentResource(get_text(owner, "apiVersion"), get_text(owner, "kind"), get_text(owner, "name"))
+def _find_parent_resource(workload: object, pod_labels: Labels, owner: OwnerReference | None) -> _ParentResource:
+    for entry in get_objects(workload, "metadata", "ownerReferences"):
+        if get_bool(entry, "controller"):
+            return _ParentResource(get_text(entry, "apiVersion"), get_text(entry, "kind"), get_text(entry, "name"))
 
     managed_by = pod_labels.get(_MANAGED_BY_LABEL, "")
     instance = pod_labels.get(_INSTANCE_LABEL, "")
     match = _GROUP_KIND_PATTERN.fullmatch(managed_by)
     if match is not None and instance:
         return _ParentResource(group=managed_by, kind=match["kind"], name=instance)
-    if custom_set is not None:
-        return _ParentResource(kind=custom_set.kind, name=custom_set.name)
+    if owner is not None:
+        return _ParentResource(group=owner.api_version, kind=owner.kind, name=owner.name)
     return _ParentResource()
 
 

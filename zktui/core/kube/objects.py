@@ -522,6 +522,8 @@ class StatefulSet(Struct, frozen=True):
     override: Override = NO_OVERRIDE
     original_partition: int | None = None
     """The partition from before zktui raised it for a rollout, or None if zktui has not."""
+    created_at: float | None = None
+    owner: OwnerReference | None = None
 
     @property
     def held_pods(self) -> tuple[str, ...]:

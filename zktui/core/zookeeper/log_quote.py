@@ -11,6 +11,7 @@ from msgspec import Struct
 from zktui.util.text import format_age, format_datetime
 
 _PACKAGE_PATTERN = re.compile(r"(?<![\w.])(?:[a-z]\w*\.)+(?=[A-Z][\w$]*(?:Exception|Error)\b)")
+_NUMBER_PATTERN = re.compile(r"0x[0-9a-f]+|\d+")
 
 
 def strip_packages(text: str) -> str:
@@ -64,6 +65,11 @@ class LogQuote(Struct, frozen=True):
     def short_lines(self) -> tuple[str, ...]:
         """The lines without the packages of their exceptions, for a narrow screen."""
         return tuple(map(strip_packages, self.lines))
+
+    @property
+    def wording(self) -> frozenset[str]:
+        """The lines without their numbers, which differ between retries and between members."""
+        return frozenset(_NUMBER_PATTERN.sub("", line) for line in self.lines)
 
     def describe(self) -> str:
         """Return the label, the quote and the advice as one line."""

@@ -6,7 +6,6 @@ No lookup lets a member be stopped, so a source that cannot be read is skipped s
 from __future__ import annotations
 
 import asyncio
-import re
 from collections.abc import Awaitable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
@@ -32,8 +31,6 @@ FIRST_LOOKUP_DELAY = 3.0
 """A monitor waits this many seconds before its first lookup, because every restart takes a member down briefly."""
 LOOKUP_INTERVAL = 5.0
 """A monitor waits this many seconds between two lookups for one member."""
-
-_NUMBER_PATTERN = re.compile(r"0x[0-9a-f]+|\d+")
 
 
 class LookupReader:
@@ -215,6 +212,4 @@ def _repeats_quote(new: LogQuote | None, old: LogQuote | None) -> bool:
     """
     if new is None or old is None or new.age_note != old.age_note:
         return False
-    new_words = {_NUMBER_PATTERN.sub("", line) for line in new.lines}
-    old_words = {_NUMBER_PATTERN.sub("", line) for line in old.lines}
-    return new_words == old_words
+    return new.wording == old.wording

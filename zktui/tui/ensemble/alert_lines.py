@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from textwrap import wrap
 
 from zktui.core.diagnosis.problem import Place, Problem, Severity
-from zktui.core.diagnosis.rules.quorum_loss import QUORUM_CODES
+from zktui.core.diagnosis.rules.quorum_loss import OTHER_CAUSES, QUORUM_CODES
 from zktui.core.zookeeper.log_quote import LogQuote
-from zktui.tui.ensemble.alerts import DatedAlert, KeySuggestion
+from zktui.tui.ensemble.alerts import Alert, DatedAlert, KeySuggestion
 from zktui.tui.support.text import Span, elide_middle, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import PART_GAP, StatusLine, StatusPart
@@ -43,26 +43,23 @@ def build_key_part(suggestion: KeySuggestion) -> StatusPart:
 def build_alert_lines(
     alerts: Sequence[DatedAlert], *, width: int, screen_height: int, names: ShortNames, show_keys: bool
 ) -> list[StatusLine]:
-    """Build the worst alerts, with advice on a lost quorum and one quote from a log, and count the rest."""
+    """Build the worst alerts, with the next step of the first and one quote from a log, and count the rest."""
+    has_room = screen_height >= MIN_WRAP_HEIGHT
     lines: list[StatusLine] = []
     shown = 0
     has_quote = False
     for dated in alerts[:MAX_ALERTS]:
         is_worst = shown == 0
-        message = _build_message(
-            dated, width, names, show_key=show_keys and is_worst, has_room=screen_height >= MIN_WRAP_HEIGHT
-        )
+        message = _build_message(dated, width, names, show_key=show_keys and is_worst, has_room=has_room)
         if not is_worst and len(lines) + len(message) > MAX_LINES:
             break
         lines += message
         shown += 1
 
         problem = dated.alert.problem
-        if problem is None:
-            continue
-        if is_worst and problem.code in QUORUM_CODES and problem.evidence and not dated.is_brief:
-            lines += _build_advice(problem, width, names)
-        if problem.quote is not None and not has_quote:
+        if is_worst and (dated.alert.has_cause or not dated.is_brief):
+            lines += _build_advice(dated.alert, width, names, has_room=has_room)
+        if problem is not None and problem.quote is not None and not has_quote:
             lines += _build_quote(problem.quote, width, names, with_advice=is_worst)
             has_quote = True
 
@@ -87,9 +84,7 @@ def _build_message(
         right = key
         available += since.width + PART_GAP
 
-    problem = alert.problem
-    # The advice explains a problem of the quorum, and a run explains its own members.
-    is_explained_here = problem is not None and problem.code not in QUORUM_CODES and problem.place is not Place.RUN
+    is_explained_here = alert.problem is not None and _is_explained_by_message(alert.problem)
     can_wrap = (alert.show_in_full or (is_explained_here and has_room)) and available >= MIN_WRAP_WIDTH
     if not can_wrap:
         return [_build_line(text, tone, right)]
@@ -102,9 +97,34 @@ def _build_message(
     return [_build_line(first, tone, right), *rest]
 
 
-def _build_advice(problem: Problem, width: int, names: ShortNames) -> list[StatusLine]:
-    lines = _build_sentence(to_sentence(problem.evidence[0]), Tone.PLAIN, width, names)
-    lines += _build_sentence(f"Next: {problem.next_step}", Tone.STRONG, width, names)
+def _is_explained_by_message(problem: Problem) -> bool:
+    """A run explains its own members, and the advice explains a lost quorum without a known cause."""
+    if problem.code in QUORUM_CODES:
+        return problem.cause is not None
+    return problem.place is not Place.RUN
+
+
+def _get_cause_line(problem: Problem) -> str | None:
+    """Return what the message of a problem of the quorum leaves out about its causes."""
+    if problem.code not in QUORUM_CODES:
+        return None
+    lines = (line for line in problem.evidence if problem.cause is None or line.startswith(OTHER_CAUSES))
+    return next(lines, None)
+
+
+def _build_advice(alert: Alert, width: int, names: ShortNames, *, has_room: bool) -> list[StatusLine]:
+    if alert.next_step is None:
+        return []
+    next_step = f"Next: {alert.next_step}"
+    problem = alert.problem
+    is_quorum_at_stake = problem is not None and problem.code in QUORUM_CODES
+    if problem is None or not (has_room or is_quorum_at_stake):
+        return [_build_line(sanitize(f"  {next_step}"), Tone.STRONG)]
+
+    lines: list[StatusLine] = []
+    if cause := _get_cause_line(problem):
+        lines += _build_sentence(to_sentence(cause), Tone.PLAIN, width, names)
+    lines += _build_sentence(next_step, Tone.STRONG, width, names)
     if problem.caution is not None:
         lines += _build_sentence(problem.caution, Tone.WAITING, width, names)
     return lines

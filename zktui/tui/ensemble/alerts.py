@@ -11,6 +11,7 @@ from msgspec import Struct
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.diagnosis.diagnose import Diagnosis
 from zktui.core.diagnosis.problem import Place, Problem, Severity, SubjectKind
+from zktui.core.diagnosis.repetitions import drop_repetitions
 from zktui.core.diagnosis.rules.quorum_loss import QUORUM_UNKNOWN
 from zktui.core.diagnosis.rules.topology import BUDGET_CODES
 from zktui.core.interfaces.deltas import SourceKind
@@ -56,8 +57,13 @@ class Alert(Struct, frozen=True):
     suggestion: KeySuggestion | None = None
     problem: Problem | None = None
     """The problem, if it is one of the displayed ensemble."""
+    next_step: str | None = None
     show_in_full: bool = False
     """Whether the message must not be truncated. An auth plugin's error may end with where to log in again."""
+
+    @property
+    def has_cause(self) -> bool:
+        return self.problem is not None and self.problem.cause is not None
 
 
 class DatedAlert(NamedTuple):
@@ -76,8 +82,7 @@ def date_alerts(alerts: Iterable[Alert], view: ClusterView, first_seen: FirstSee
         if start is None:
             continue
         has_lasted = view.at - start.at >= MINOR_ALERT_DELAY
-        has_cause = alert.problem is not None and alert.problem.cause is not None
-        if alert.severity is Severity.CRITICAL or has_cause or has_lasted:
+        if alert.severity is Severity.CRITICAL or alert.has_cause or has_lasted:
             dated.append(DatedAlert(alert, start.format(view.timestamp), is_brief=start.exact and not has_lasted))
     return dated
 
@@ -130,16 +135,17 @@ def iter_alerts(
 
     alerts: list[Alert] = []
     for ensemble in sorted(view.ensembles, key=lambda ensemble: ensemble.key != displayed.key):
-        for problem in filter(_needs_alert, diagnosis[ensemble.key]):
+        for problem in drop_repetitions(filter(_needs_alert, diagnosis[ensemble.key])):
             if is_blind and problem.code == QUORUM_UNKNOWN:
                 continue  # The alert of the source says why.
             subjects = (identify_problem(ensemble.key, problem),)
             if ensemble.key == displayed.key:
                 key = _suggest_key(problem, ensemble, activity)
-                alerts.append(Alert(problem.message, subjects, problem.severity, key, problem))
+                alerts.append(Alert(problem.message, subjects, problem.severity, key, problem, problem.next_step))
             else:
                 message = f"{format_ensemble_name(ensemble, view)}: {problem.message}"
-                alerts.append(Alert(message, subjects, problem.severity, KeySuggestion.ENSEMBLES))
+                key = KeySuggestion.ENSEMBLES
+                alerts.append(Alert(message, subjects, problem.severity, key, next_step=problem.next_step))
 
     alerts.sort(key=lambda alert: alert.severity.rank)
     yield from (alert for alert in alerts if alert.severity is Severity.CRITICAL)
@@ -151,7 +157,7 @@ def _needs_alert(problem: Problem) -> bool:
     """Return whether the problem gets a line. Runs and PDBs have their own places on the main screen."""
     is_shown_elsewhere = problem.kind is SubjectKind.RUN or problem.code in BUDGET_CODES
     is_symptom = problem.kind is SubjectKind.MEMBER and problem.severity is Severity.INFO
-    return not (is_shown_elsewhere or is_symptom or problem.is_repetition)
+    return not (is_shown_elsewhere or is_symptom)
 
 
 def _suggest_key(problem: Problem, ensemble: EnsembleView, activity: RunActivity) -> KeySuggestion | None:

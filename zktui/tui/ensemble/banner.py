@@ -188,7 +188,7 @@ class Banner(StatusBar):
     """Shows the location, the quorum and the PDBs at the top of a screen.
 
     They take one line, or two in the tabbed layout, where the panes with the details may be hidden. Further lines show
-    the health of each ensemble, if there are several, and the worst alerts, with advice if the quorum is lost.
+    the health of each ensemble, if there are several, and the worst alerts, with the next step for the first.
     """
 
     DEFAULT_CSS = """

@@ -11,7 +11,8 @@ from textual.screen import ModalScreen
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.diagnosis.diagnose import Diagnosis
-from zktui.core.diagnosis.problem import Problem, Severity, drop_repetitions
+from zktui.core.diagnosis.problem import Problem, Severity
+from zktui.core.diagnosis.repetitions import drop_repetitions
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.tui.ensemble.alert_lines import SEVERITY_MARKS

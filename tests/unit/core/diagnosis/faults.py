@@ -39,8 +39,8 @@ def back_off(world, last_exit=OOM_KILL):
     stop_member(world, reason="CrashLoopBackOff", restarts=4, exits=(last_exit,))
 
 
-def restart_often(world, ordinal=0):
-    change_pod(world, ordinal, restarts=3, exits=(OOM_KILL,), start_times=((SERVER, TIMESTAMP - 10),))
+def restart_often(world, ordinal=0, last_exit=OOM_KILL):
+    change_pod(world, ordinal, restarts=3, exits=(last_exit,), start_times=((SERVER, TIMESTAMP - 10),))
 
 
 def hold_partition(world, partition=2, original=0, **changes):

@@ -20,7 +20,8 @@ from tests.unit.core.diagnosis.faults import (
 )
 from zktui.core.diagnosis.exits import ProbeKill, find_probe_kill
 from zktui.core.diagnosis.facts import Activity, Facts, Maintenance, RolloutLease
-from zktui.core.diagnosis.problem import Severity, drop_repetitions
+from zktui.core.diagnosis.problem import Severity
+from zktui.core.diagnosis.repetitions import drop_repetitions
 from zktui.core.diagnosis.rules.members import ABSENCE_CODES
 from zktui.core.diagnosis.suspects import find_suspects
 from zktui.core.interfaces.deltas import SourceKind

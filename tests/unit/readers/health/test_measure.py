@@ -6,7 +6,7 @@ import pytest
 
 from tests.tables import for_each, row
 from tests.unit.readers.health.servers import Servers
-from zktui.core.diagnosis.problem import drop_repetitions
+from zktui.core.diagnosis.repetitions import drop_repetitions
 from zktui.core.zookeeper.data_comparison import DataVerdict
 from zktui.core.zookeeper.types import ServerMode
 from zktui.readers.health.data_reader import DataReader

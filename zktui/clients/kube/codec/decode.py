@@ -219,6 +219,8 @@ def decode_statefulset(item: structs.StatefulSet) -> StatefulSet:
         template=template.spec,
         override=parse_override_annotations(spec.template.metadata.annotations),
         original_partition=parse_original_partition((meta.annotations or {}).get(HELD_ANNOTATION, "")),
+        created_at=parse_timestamp(meta.creation_timestamp),
+        owner=_find_controller(meta.owner_references),
     )
 
 

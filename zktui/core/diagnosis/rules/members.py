@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zktui.core.advice.command_hints import format_kubectl, format_zktui
-from zktui.core.diagnosis.causes import explain_container, find_cause, find_creation_failure
+from zktui.core.diagnosis.causes import explain_container, find_creation_failure
+from zktui.core.diagnosis.evictions import explain_repeated_evictions
 from zktui.core.diagnosis.exits import keeps_restarting, list_failing_containers, shorten_message
 from zktui.core.diagnosis.facts import Facts
+from zktui.core.diagnosis.member_faults import RESTARTING, explain_member, explain_restarts
 from zktui.core.diagnosis.member_state import (
     DownMember,
     DownState,
@@ -17,17 +19,17 @@ from zktui.core.diagnosis.member_state import (
     iter_missing_pods,
     iter_missing_voters,
 )
-from zktui.core.diagnosis.peer_faults import explain_peer_fault
 from zktui.core.diagnosis.problem import Cause, Place, Problem, Severity, SubjectKind
-from zktui.core.diagnosis.syncs import explain_sync
+from zktui.core.diagnosis.rules.quorum_loss import advise_on_quorum_loss
 from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.types import Member, ServerMode
+from zktui.core.zookeeper.types import Member
 from zktui.util.structs import replace
 
 MEMBER_DOWN = "member-down"
 MEMBER_UNKNOWN = "member-unknown"
+MEMBER_RESTARTING = "member-restarting"
 POD_NOT_CREATED = "pod-not-created"
 VOTER_WITHOUT_POD = "voter-without-pod"
 ABSENCE_CODES = (MEMBER_DOWN, MEMBER_UNKNOWN, POD_NOT_CREATED, VOTER_WITHOUT_POD)
@@ -44,14 +46,19 @@ def find_down_members(facts: Facts) -> Iterator[Problem]:
     if not states:
         return
 
+    advice = advise_on_quorum_loss(facts)
+    explained = advice.explained if advice is not None else ()
     is_any_stopped = any(state.is_stopped for state, _ in states) or any(iter_missing_voters(facts))
     is_leader_blocked = is_any_stopped and facts.view.quorum.health is QuorumHealth.NO_QUORUM
     for state, member in sorted(states, key=lambda entry: entry[0]):
         problem = _build_down_problem(member, state, facts)
-        if state is DownState.NO_LEADER and is_leader_blocked and problem.cause is None:
+        only_lacks_leader = state is DownState.NO_LEADER and problem.cause is None
+        if only_lacks_leader and is_leader_blocked:
             problem = replace(
                 problem, severity=Severity.INFO, next_step="bring back the members that are down.", command=None
             )
+        if member.pod.name in explained or (only_lacks_leader and explained):
+            problem = replace(problem, is_repetition=True)
         yield _attribute_to_run(problem, state, facts)
 
 
@@ -72,11 +79,14 @@ def find_restarting_members(facts: Facts) -> Iterator[Problem]:
         pod = member.pod
         server = facts.get_server_container(pod)
         is_up = member.role.is_serving and not pod.is_terminating
-        if not is_up or not keeps_restarting(pod, server, facts.timestamp):
+        if not is_up:
             continue
-        lookup = facts.get_lookup(pod)
-        problem = _build_container_problem("member-restarting", "keeps restarting", pod, server, facts)
-        yield replace(problem, quote=lookup.quote)
+        if keeps_restarting(pod, server, facts.timestamp):
+            fault = explain_restarts(pod, facts)
+            problem = _build_running_problem(MEMBER_RESTARTING, fault.predicate, pod, fault.cause)
+            yield replace(problem, quote=fault.quote)
+        elif evictions := explain_repeated_evictions(pod, facts):
+            yield _build_running_problem(MEMBER_RESTARTING, RESTARTING, pod, evictions)
 
 
 def find_failing_sidecars(facts: Facts) -> Iterator[Problem]:
@@ -84,10 +94,11 @@ def find_failing_sidecars(facts: Facts) -> Iterator[Problem]:
         pod = member.pod
         for container in list_failing_containers(pod, facts.timestamp):
             if container != facts.get_server_container(pod) and facts.find_dead_node(pod) is None:
-                yield _build_container_problem("sidecar-failing", "has a failing sidecar", pod, container, facts)
+                cause = explain_container(pod, container, facts.get_lookup(pod))
+                yield _build_running_problem("sidecar-failing", "has a failing sidecar", pod, cause)
 
 
-def _build_container_problem(code: str, predicate: str, pod: Pod, container: str, facts: Facts) -> Problem:
+def _build_running_problem(code: str, predicate: str, pod: Pod, cause: Cause | None) -> Problem:
     problem = Problem(
         code=code,
         severity=Severity.WARNING,
@@ -96,19 +107,14 @@ def _build_container_problem(code: str, predicate: str, pod: Pod, container: str
         summary=f"{pod.name} {predicate}",
         next_step=f"check the events of pod {pod.name}.",
     )
-    return _add_cause(problem, explain_container(pod, container, facts.get_lookup(pod)))
+    return _add_cause(problem, cause)
 
 
 def _build_down_problem(member: Member, state: DownState, facts: Facts) -> Problem:
     pod = member.pod
     down = DownMember(state, pod.name, member.myid, pod)
-    looking_cause = None
-    if state is DownState.NO_LEADER:
-        looking_cause = explain_sync(member, facts) or explain_peer_fault(member, facts)
-    cause = looking_cause or find_cause(pod, state, facts)
-    predicate = "does not serve" if looking_cause else _describe_state(member, state, has_cause=cause is not None)
-    quote = None if state.lacks_node or pod.is_terminating else facts.get_lookup(pod).quote
-    has_only_state = state is DownState.NODE_DOWN or (cause is None and quote is None)
+    fault = explain_member(member, state, facts)
+    has_only_state = state is DownState.NODE_DOWN or (fault.cause is None and fault.quote is None)
     is_silent = state in (DownState.UNRESPONSIVE, DownState.NO_CONTACT)
     error = member.report.error
 
@@ -117,15 +123,24 @@ def _build_down_problem(member: Member, state: DownState, facts: Facts) -> Probl
         severity=Severity.WARNING,
         kind=SubjectKind.MEMBER,
         subject=pod.name,
-        summary=f"{pod.name} {predicate}",
+        summary=f"{pod.name} {fault.predicate}",
         evidence=(f"Last poll: {shorten_message(error)}",) if is_silent and error else (),
-        quote=quote,
+        quote=fault.quote,
+        caution=_warn_of_readiness(pod, facts) if state is DownState.NO_LEADER else None,
         next_step=describe_remedy(down, facts),
         command=format_inspect_command(down, facts),
         place=state.place,
         is_repetition=has_only_state and _is_named_by_quorum_problem(state, facts),
     )
-    return _add_cause(problem, cause)
+    return _add_cause(problem, fault.cause)
+
+
+def _warn_of_readiness(pod: Pod, facts: Facts) -> str | None:
+    """A probe that sends `ruok`, or only connects, passes without a leader."""
+    if not pod.ready or pod.is_terminating or facts.view.quorum.health is not QuorumHealth.QUORUM:
+        return None
+    warning = f"{pod.name} is Ready, so it still gets clients"
+    return f"{warning}, and the PDB counts it." if facts.view.budgets else f"{warning}."
 
 
 def _is_named_by_quorum_problem(state: DownState, facts: Facts) -> bool:
@@ -133,32 +148,6 @@ def _is_named_by_quorum_problem(state: DownState, facts: Facts) -> bool:
     if health is QuorumHealth.UNKNOWN:
         return state is DownState.NO_CONTACT or (state is DownState.UNRESPONSIVE and bool(facts.view.quorum.late))
     return health is QuorumHealth.NO_QUORUM and facts.are_pods_current
-
-
-def _describe_state(member: Member, state: DownState, *, has_cause: bool) -> str:
-    pod = member.pod
-    if not pod.node:
-        return "is Pending"
-
-    match state:
-        case DownState.TERMINATING:
-            return "is terminating"
-        case DownState.NODE_DOWN:
-            return "is unreachable"
-        case DownState.CRASHED | DownState.NOT_RUNNING if has_cause:
-            return "is Pending" if pod.phase == "Pending" else "is down"
-        case DownState.CRASHED | DownState.NOT_RUNNING:
-            return f"is down ({pod.status})"
-        case _ if has_cause:
-            return "has no leader after a restart" if state is DownState.NO_LEADER else "is restarting"
-        case DownState.STARTING:
-            return "is starting"
-        case DownState.NO_LEADER:
-            return "is read-only" if member.role is ServerMode.READ_ONLY else "is looking for a leader"
-        case DownState.NO_CONTACT:
-            return "cannot be queried"
-        case _:
-            return "is unreachable"
 
 
 def _add_cause(problem: Problem, cause: Cause | None) -> Problem:
@@ -239,6 +228,7 @@ def _attribute_to_run(problem: Problem, state: DownState, facts: Facts) -> Probl
         summary=f"{problem.subject} {predicate}",
         next_step=next_step,
         command=format_zktui("where", namespace=namespace),
+        caution=None,
         place=Place.RUN,
         is_repetition=False,
     )
@@ -256,4 +246,5 @@ def attribute_to_rollout(problem: Problem, facts: Facts) -> Problem:
         evidence=(),
         next_step="wait for the rollout, and stop no other member.",
         command=None,
+        caution=None,
     )

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import EnsembleView
-from zktui.core.diagnosis.causes import find_cause
+from zktui.core.diagnosis.culprits import Culprit, VoterFaults
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.member_state import (
     NETWORK_CHECK,
@@ -24,6 +24,7 @@ from zktui.core.diagnosis.member_state import (
     iter_missing_voters,
 )
 from zktui.core.diagnosis.problem import Place, Problem, Severity, SubjectKind
+from zktui.core.diagnosis.scale_down import explain_scale_down
 from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive
 from zktui.core.zookeeper.quorum_verifier import is_quorum, majority_size
 from zktui.core.zookeeper.standalone import describe_separate_data, describe_separate_servers
@@ -34,23 +35,32 @@ from zktui.util.text import capitalize_first, join_names, summarize_names
 NO_QUORUM = "no-quorum"
 QUORUM_UNKNOWN = "quorum-unknown"
 QUORUM_CODES = (NO_QUORUM, QUORUM_UNKNOWN)
+OTHER_CAUSES = "Also, "
+"""The start of the line of evidence on the voters that a known cause does not explain."""
+
+_STATES = {NO_QUORUM: "No quorum", QUORUM_UNKNOWN: "Quorum unknown"}
 
 
 class QuorumAdvice(Struct, frozen=True):
     """What to do about a lost quorum. Names are given in full."""
 
     code: DownState
-    cause: str
-    """A phrase with the likely cause."""
+    cause: str | None
+    """A phrase with the likely cause, or with what the culprit leaves unexplained."""
     action: str
     """Sentences with the next action."""
-    command: str
-    """A read-only kubectl command that shows more."""
+    command: str | None
     down: tuple[str, ...] = ()
     to_restore: tuple[str, ...] = ()
     """The fewest members whose return restores the quorum, the quickest first."""
     survivors: tuple[str, ...] = ()
     place: Place | None = Place.LOGS
+    culprit: Culprit | None = None
+
+    @property
+    def explained(self) -> tuple[str, ...]:
+        """The members whose own problems add nothing to this advice."""
+        return self.culprit.members if self.culprit is not None else ()
 
 
 def find_quorum_problem(facts: Facts) -> Iterator[Problem]:
@@ -60,11 +70,12 @@ def find_quorum_problem(facts: Facts) -> Iterator[Problem]:
     if quorum.health is QuorumHealth.QUORUM or (not is_lost and describe_separate_servers(view.members)):
         return
 
-    state = "No quorum" if is_lost else "Quorum unknown"
+    code = NO_QUORUM if is_lost else QUORUM_UNKNOWN
+    state = _STATES[code]
     errors = [member.report.error for member in view.members if member.role is ServerMode.UNKNOWN]
     error = next(filter(None, errors), None)
     problem = Problem(
-        code=NO_QUORUM if is_lost else QUORUM_UNKNOWN,
+        code=code,
         severity=Severity.CRITICAL if is_lost else Severity.WARNING,
         kind=SubjectKind.ENSEMBLE,
         subject=facts.ensemble.name,
@@ -79,24 +90,37 @@ def find_quorum_problem(facts: Facts) -> Iterator[Problem]:
 
 
 def _add_advice(problem: Problem, advice: QuorumAdvice) -> Problem:
-    summary = problem.summary
-    if problem.code == NO_QUORUM and advice.down:
-        down = _join_with_verb(sorted(advice.down), limit=2)
-        if advice.code is DownState.NO_LEADER:  # The members that are down do not explain the loss.
-            summary += f", {down} down"
-        else:
-            summary = f"No quorum: {down} down" if advice.to_restore else f"No quorum: {down} unreachable"
-
     survivors = join_names(advice.survivors, conjunction="or")
-    return replace(
+    advised = replace(
         problem,
-        summary=summary,
-        evidence=(f"Likely cause: {advice.cause}", *problem.evidence),
         next_step=advice.action,
         caution=f"Do not restart {survivors}: that delays recovery." if advice.survivors else None,
         command=advice.command,
         place=advice.place,
     )
+    culprit = advice.culprit
+    if culprit is None:
+        evidence = (f"Likely cause: {advice.cause}", *problem.evidence)
+        return replace(advised, summary=_summarize(problem, advice), evidence=evidence)
+
+    state = _STATES[problem.code]
+    others = () if advice.cause is None else (f"{OTHER_CAUSES}{advice.cause}",)
+    return replace(
+        advised,
+        summary=state if culprit.clause is None else f"{state}: {culprit.clause}",
+        cause=culprit.cause,
+        evidence=(f"Likely cause: {culprit.describe()}", *others, *culprit.cause.evidence),
+        quote=culprit.quote,
+    )
+
+
+def _summarize(problem: Problem, advice: QuorumAdvice) -> str:
+    if problem.code != NO_QUORUM or not advice.down:
+        return problem.summary
+    down = _join_with_verb(sorted(advice.down), limit=2)
+    if advice.code is DownState.NO_LEADER:  # The members that are down do not explain the loss.
+        return f"{problem.summary}, {down} down"
+    return f"No quorum: {down} down" if advice.to_restore else f"No quorum: {down} unreachable"
 
 
 def advise_on_quorum_loss(facts: Facts) -> QuorumAdvice | None:
@@ -112,22 +136,25 @@ def advise_on_quorum_loss(facts: Facts) -> QuorumAdvice | None:
         return None
 
     voters = _list_voters(ensemble)
-    down = _list_down_voters(voters, facts)
+    faults = VoterFaults(voters, facts)
+    down = _list_down_voters(voters, faults, facts)
     down_names = tuple(voter.name for voter in down)
     others = [member for member in voters if member.pod.name not in down_names]
 
     silent = [voter for voter in down if voter.is_silent]
     are_all_silent = not others and silent == down
     if silent and (not is_lost or are_all_silent):
-        return _advise_on_silence(silent, facts, down_names)
+        return _advise_on_silence(silent, faults, facts, down)
 
     running = [member for member in others if is_conclusive(member.report, facts.now)]
     running_ids = [member.myid for member in running]
     voter_count = len(others) + len(down)
     is_electing = _would_form_quorum(ensemble, running_ids, voter_count)
     # Followers have not noticed yet that their leader is gone, and will elect another.
-    if is_electing and (not down or all(member.role is ServerMode.FOLLOWER for member in running)):
-        return _advise_on_election(running, facts, down_names)
+    are_all_followers = all(member.role is ServerMode.FOLLOWER for member in running)
+    is_any_stuck = any(faults.has_root_cause(member.pod.name) for member in running)
+    if is_electing and (not down or are_all_followers or is_any_stuck):
+        return _advise_on_election(running, faults, facts, down)
     if not down:
         return None
 
@@ -137,12 +164,13 @@ def advise_on_quorum_loss(facts: Facts) -> QuorumAdvice | None:
         facts,
         down=down,
         to_restore=to_restore,
+        faults=faults,
         survivors=tuple(member.pod.name for member in running),
         is_electing=is_electing,
     )
 
 
-def _list_down_voters(voters: Sequence[Member], facts: Facts) -> list[DownMember]:
+def _list_down_voters(voters: Sequence[Member], faults: VoterFaults, facts: Facts) -> list[DownMember]:
     """Return the voters that are down or have no pod, the quickest to bring back first."""
     down: list[DownMember] = []
     for member in voters:
@@ -150,20 +178,38 @@ def _list_down_voters(voters: Sequence[Member], facts: Facts) -> list[DownMember
         if state is not None and state.is_stopped:
             down.append(DownMember(state, member.pod.name, member.myid, member.pod))
     down += iter_missing_voters(facts)
-    return sorted(down, key=lambda voter: voter.state)
+
+    def rank(voter: DownMember) -> tuple[DownState, bool]:
+        """A member that starts again after a failure is no quicker than one that waits for its restart."""
+        state = max(voter.state, DownState.CRASHED) if faults.has_cause(voter.name) else voter.state
+        return state, not faults.has_root_cause(voter.name)
+
+    return sorted(down, key=rank)
 
 
-def _advise_on_election(running: Sequence[Member], facts: Facts, down: tuple[str, ...]) -> QuorumAdvice:
-    pod = running[0].pod
+def _advise_on_election(
+    running: Sequence[Member], faults: VoterFaults, facts: Facts, down: Sequence[DownMember]
+) -> QuorumAdvice:
+    """Advise on members that are enough for a quorum."""
+    stuck = next((member.pod for member in running if faults.has_root_cause(member.pod.name)), None)
+    pod = stuck or running[0].pod
     looking = DownMember(DownState.NO_LEADER, pod.name, pod=pod)
-    return QuorumAdvice(
+    advice = QuorumAdvice(
         code=DownState.NO_LEADER,
         cause="an election is in progress, or the members cannot reach each other",
         action=describe_remedy(looking, facts),
         command=format_inspect_command(looking, facts),
-        down=down,
+        down=tuple(voter.name for voter in down),
         survivors=tuple(member.pod.name for member in running),
     )
+    if stuck is None:
+        return advice
+
+    culprit = faults.build_culprit(stuck.name)
+    survivors = tuple(name for name in advice.survivors if name not in culprit.members)
+    if not survivors and culprit.quote is None:  # The fault lies between the members.
+        culprit = replace(culprit, clause=None)
+    return _blame(culprit, replace(advice, survivors=survivors), down, facts)
 
 
 def _advise_on_restoring(
@@ -171,48 +217,72 @@ def _advise_on_restoring(
     *,
     down: Sequence[DownMember],
     to_restore: Sequence[DownMember],
+    faults: VoterFaults,
     survivors: tuple[str, ...],
     is_electing: bool,
 ) -> QuorumAdvice:
-    first = to_restore[0]
-    cause = "; ".join(_describe_group(list(group), facts) for _, group in groupby(down, _get_group_key))
-    known = find_cause(first.pod, first.state, facts) if first.pod is not None else None
+    first = next((voter for voter in to_restore if faults.has_cause(voter.name)), to_restore[0])
     needed = tuple(voter.name for voter in to_restore)
-    action = f"bring back {join_names(needed)}."
-    command = known.command if known is not None else None
-    place = None
-    if command is None:  # Otherwise the member's own problem has a better remedy.
-        action += f" {capitalize_first(describe_remedy(first, facts))}"
-        command = format_inspect_command(first, facts)
-        place = first.state.place
-    if is_electing:
-        cause += f"; {join_names(survivors)} are electing a leader, or cannot reach each other"
-        action += f" If there is no leader in 30s, also {NETWORK_CHECK}"
-
-    return QuorumAdvice(
+    advice = QuorumAdvice(
         code=first.state,
-        cause=cause,
-        action=action,
-        command=command,
-        place=place,
+        cause=_describe_states(down, facts),
+        action=describe_remedy(first, facts),
+        command=format_inspect_command(first, facts),
+        place=first.state.place,
         down=tuple(voter.name for voter in down),
         to_restore=needed,
         survivors=survivors,
     )
+    if not is_electing and (scale_down := explain_scale_down(needed, facts)):
+        return _blame(scale_down, replace(advice, command=None), down, facts)
+
+    if faults.has_cause(first.name):
+        advice = _blame(faults.build_culprit(first.name), advice, down, facts)
+    action = f"bring back {join_names(needed)}. {capitalize_first(advice.action)}"
+    if not is_electing:
+        return replace(advice, action=action)
+
+    election = f"{join_names(survivors)} are electing a leader, or cannot reach each other"
+    return replace(
+        advice,
+        cause=election if advice.cause is None else f"{advice.cause}; {election}",
+        action=f"{action} If there is no leader in 30s, also {NETWORK_CHECK}",
+    )
 
 
-def _advise_on_silence(silent: Sequence[DownMember], facts: Facts, down: tuple[str, ...]) -> QuorumAdvice:
+def _advise_on_silence(
+    silent: Sequence[DownMember], faults: VoterFaults, facts: Facts, down: Sequence[DownMember]
+) -> QuorumAdvice:
     names = [voter.name for voter in silent]
     cause = f"a busy machine, a network problem or hung servers. {_join_with_verb(names)} Ready but not responding"
     action = "check from a client whether ZooKeeper responds, before you restart any member."
     action += f" If it does not, bring back {join_names(names)}."
-    return QuorumAdvice(
+    advice = QuorumAdvice(
         code=DownState.NO_CONTACT,
         cause=cause,
         action=action,
         command=format_inspect_command(silent[0], facts),
-        down=down,
+        down=tuple(voter.name for voter in down),
     )
+    failing = next(filter(faults.has_root_cause, names), None)
+    return advice if failing is None else _blame(faults.build_culprit(failing), advice, down, facts)
+
+
+def _blame(culprit: Culprit, advice: QuorumAdvice, down: Sequence[DownMember], facts: Facts) -> QuorumAdvice:
+    """Replace the guesses of the advice by what is known."""
+    others = [voter for voter in down if voter.name not in culprit.members]
+    return replace(
+        advice,
+        cause=_describe_states(others, facts) if others else None,
+        action=culprit.cause.next_step or advice.action,
+        command=culprit.cause.command or advice.command,
+        place=None,
+        culprit=culprit,
+    )
+
+
+def _describe_states(down: Sequence[DownMember], facts: Facts) -> str:
+    return "; ".join(_describe_group(list(group), facts) for _, group in groupby(down, _get_group_key))
 
 
 def _list_voters(ensemble: EnsembleView) -> list[Member]:

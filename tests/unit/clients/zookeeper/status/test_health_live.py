@@ -24,7 +24,7 @@ from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer
 from tests.unit.clocks import RealClock
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.diagnosis.diagnose import diagnose_all
-from zktui.core.diagnosis.problem import drop_repetitions
+from zktui.core.diagnosis.repetitions import drop_repetitions
 from zktui.core.interfaces import Success
 from zktui.core.interfaces.deltas import PollResult
 from zktui.core.kube.objects import Pod
