@@ -1,4 +1,4 @@
-"""Watch a healthy ensemble under changing load, and list every problem of its health that zktui names."""
+"""Watch a healthy ensemble under changing load, and list every problem that zktui names."""
 
 from __future__ import annotations
 
@@ -12,25 +12,29 @@ from contextlib import ExitStack, closing, contextmanager
 
 from kazoo.client import KazooClient
 
+from tests.chaos.healthy_ensemble import build_manifest
 from tests.churning_client import ChurningClient
 from tests.deadline import DEADLINE
-from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.extra_ensembles import run_kubectl
 from tests.scenarios.latency_proxy import LatencyProxy
 from tests.scenarios.terminal import Terminal
 from tests.scenarios.waits import wait_for_healthy
 from tests.steady_client import SteadyClient
-from zktui.core.diagnosis.rules.clients import CLIENT_CODES
 from zktui.operations.checks.rules.health import SIGNAL_CHECKS
 
 SLOW_ROUND_TRIP = 0.3
 SLOW_BITS_PER_SECOND = 1e6
 PHASE_SECONDS = (20, 60)
-PROBLEM_CODES = {*CLIENT_CODES, "data-differs", "data-may-differ", "digest-mismatch"}
 CHECK_CODES = {"sanity.data", *(check.code for check in SIGNAL_CHECKS)}
 PROBLEM_PATTERN = re.compile(
     "different data|digest mismatch|slow disk|Requests are|keeps pausing|refuses conn|expired many|file descriptors"
 )
+PLANNED_ABSENCE_PATTERN = re.compile(
+    r"zk-\d is (terminating|starting|Pending|looking|unreachable|down for|down \(|a voter without)|zk-\d cannot be"
+    r"|Maintenance of|wait for the election"
+)
+"""What `--plain` may say while a member is taken down on purpose."""
 LOADS = {
     "idle": None,
     "single writes": {"rate": 200, "batch_sizes": [1]},
@@ -84,8 +88,7 @@ class SilenceTest:
         (ensemble,) = self.cluster.zktui("status", "-o", "json", KUBECONFIG=kubeconfig).json()["ensembles"]
         incident = self.cluster.zktui("incident", "--since", "5s", "-o", "json", KUBECONFIG=kubeconfig).json()
         for problem in (*ensemble["problems"], *incident["problems"]):
-            if problem["code"] in PROBLEM_CODES:
-                self.alarms.append(f"{time.strftime('%X')} status or incident: {problem['message']}")
+            self.alarms.append(f"{time.strftime('%X')} status or incident: {problem['message']}")
 
         for event in incident["events"]:
             if event["kind"] in ("repeated", "digest", "oversized", "auth", "quota"):
@@ -107,6 +110,19 @@ class SilenceTest:
         assert "Getting a snapshot from leader" in run_kubectl(self.cluster, "logs", name)
         self.done["SNAP syncs"] += 1
 
+    def restart_by_kubectl(self):
+        with self.load("single writes", ",".join(self.list_hosts().values())):
+            run_kubectl(self.cluster, "rollout", "restart", "statefulset/zk")
+            wait_for("the rolling restart", self.is_restarted, deadline=300, interval=1.0)
+            wait_for_healthy(self.cluster)
+        self.done["rolling restarts"] += 1
+
+    def is_restarted(self):
+        statefulset = json.loads(run_kubectl(self.cluster, "get", "statefulset", "zk", "-o", "json"))
+        status = statefulset["status"]
+        is_seen = status["observedGeneration"] == statefulset["metadata"]["generation"]
+        return is_seen and status["currentRevision"] == status["updateRevision"]
+
     def maintain_all_nodes(self):
         with self.load("mixed multis", ",".join(self.list_hosts().values())):
             result = self.cluster.zktui("maintain", "--ensemble-nodes", "--yes", timeout=900)
@@ -126,24 +142,36 @@ class SilenceTest:
             output = terminal.read_screen()
         assert "3/3 up" in output, output
         assert "EXIT-CODE" not in output, output
-        self.alarms += [f"{kubeconfig.name}: {line}" for line in output.splitlines() if PROBLEM_PATTERN.search(line)]
+        for line in output.splitlines():
+            if "Next:" in line and not PLANNED_ABSENCE_PATTERN.search(line):
+                self.alarms.append(f"{kubeconfig.name}: {line}")
+
+
+def deploy_ensemble(cluster):
+    manifest = cluster.folder / "ensemble.yaml"
+    manifest.write_text(build_manifest())
+    wait_for("the demo cluster", cluster.kubeconfig.exists)
+    run_kubectl(cluster, "apply", "-f", str(manifest))
+    cluster.members = 3
+    cluster.wait_for_quorum()
 
 
 def run_silence(folder, seconds, seed):
     """Return what was done, and the alarms."""
-    cluster = ScenarioCluster(folder, 4, 3)
+    cluster = ScenarioCluster(folder, 4, 0)
     test = SilenceTest(cluster, seed)
     with ExitStack() as stack:
         stack.callback(cluster.stop)
-        cluster.wait_for_quorum()
+        deploy_ensemble(cluster)
         proxy = LatencyProxy(cluster.kubeconfig, folder / "slow-link", SLOW_ROUND_TRIP, None, SLOW_BITS_PER_SECOND)
         stack.enter_context(proxy)
         stack.enter_context(test.watch(cluster.kubeconfig))
         stack.enter_context(test.watch(proxy.kubeconfig))
 
         started_at = time.monotonic()
-        for third, event in enumerate((test.sync_by_snapshot, test.maintain_all_nodes, None), 1):
-            while time.monotonic() < started_at + third * seconds / 3:
+        events = (test.sync_by_snapshot, test.restart_by_kubectl, test.maintain_all_nodes, None)
+        for part, event in enumerate(events, 1):
+            while time.monotonic() < started_at + part * seconds / len(events):
                 test.run_phase()
             if event is not None:
                 event()
