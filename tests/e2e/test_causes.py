@@ -17,6 +17,7 @@ from tests.tables import for_each, row
 NAMESPACE = "causes"
 SERVER = "containers/0"
 CLOSED_PORT = {"tcpSocket": {"port": 2182}, "periodSeconds": 1, "failureThreshold": 1}
+LARGE_FILE = {"postStart": {"exec": {"command": ["sh", "-c", "head -c 30M /dev/zero > /tmp/zookeeper.log"]}}}
 
 
 @pytest.fixture(scope="module")
@@ -57,6 +58,11 @@ def break_member(live_cluster, tmp_path_factory):
             {f"{SERVER}/image": "127.0.0.1:9/zookeeper:0"}, reason="ImagePull", shown="ImagePull.*zookeeper:0"
         ),
         "volume": row({"volumes/0/configMap/name": "absent"}, reason="FailedMount", shown="FailedMount.*absent"),
+        "eviction": row(
+            {f"{SERVER}/resources": {"limits": {"ephemeral-storage": "20Mi"}}, f"{SERVER}/lifecycle": LARGE_FILE},
+            reason="Evicted",
+            shown="evicted by the kubelet: .*ephemeral",
+        ),
         "unschedulable": row({"nodeSelector": {"pool": "absent"}}, reason="FailedScheduling", shown="FailedScheduling"),
     }
 )
