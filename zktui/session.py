@@ -24,6 +24,7 @@ from zktui.readers.store import Store
 if TYPE_CHECKING:
     from zktui.core.interfaces.znodes import ZnodeConnector
     from zktui.incident.model import IncidentSources
+    from zktui.logs.tap import LogTap
     from zktui.maintenance.engine.runner import Engine
     from zktui.maintenance.service import MaintenanceService
     from zktui.operations.checks.service import EnsembleInspector
@@ -101,6 +102,13 @@ class Session:
     def znode_connector(self) -> ZnodeConnector | None:
         """The connector for sessions that read znodes in bulk or change them."""
         return self.make_znode_connector() if self.make_znode_connector is not None else None
+
+    @cached_property
+    def log_tap(self) -> LogTap:
+        """The source through which the UI follows logs, so that the diagnosis needs no streams of its own."""
+        from zktui.logs.tap import LogTap  # noqa: PLC0415  # loaded on first use
+
+        return LogTap(self.logs)
 
     @property
     def incident_sources(self) -> IncidentSources:

@@ -9,7 +9,7 @@ from contextlib import suppress
 
 from zktui.core.zookeeper.server_address import is_ip_address
 from zktui.incident.model import EventKind, IncidentEvent, LoggedClient
-from zktui.readers.load.client_pods import ClientPods, PodLocator, get_ip, is_loopback
+from zktui.readers.load.client_pods import ClientPods, get_ip, is_loopback
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 
@@ -26,19 +26,22 @@ def find_address(message: str) -> str | None:
     return next(filter(is_ip_address, ips), None)
 
 
+def format_client(client: LoggedClient) -> str:
+    return f"{client.host} ({client.ip})" if client.host else client.ip
+
+
 def format_clients(clients: Sequence[LoggedClient]) -> str:
     """Return the end of an event's text, which lists its clients."""
-    labels = [f"{client.host} ({client.ip})" if client.host else client.ip for client in clients]
+    labels = [format_client(client) for client in clients]
     return f": {summarize_names(labels, MAX_NAMED)}" if labels else ""
 
 
-async def name_clients(events: Sequence[IncidentEvent], cluster: PodLocator) -> list[IncidentEvent]:
+async def name_clients(events: Sequence[IncidentEvent], pods: ClientPods) -> list[IncidentEvent]:
     """Add the pod or node of each address. One that is not found in time, or for lack of permission, stays as it is."""
     newest_first = sorted(events, key=lambda event: -event.until)
     ips = dict.fromkeys(client.ip for event in newest_first for client in event.clients[: MAX_NAMED + 1])
     pod_ips = [ip for ip in ips if not is_loopback(ip)]
 
-    pods = ClientPods(cluster)
     with suppress(TimeoutError):
         async with asyncio.timeout(LOOKUP_TIMEOUT):
             await asyncio.gather(*map(pods.look_up, pod_ips[:MAX_LOOKUPS]))

@@ -23,6 +23,7 @@ from zktui.incident.timeline import build_timeline, convert_run_steps
 from zktui.maintenance.report.archive import list_runs
 from zktui.maintenance.report.log_markers import drop_other_pods, load_markers
 from zktui.maintenance.state.journal_metadata import parse_context
+from zktui.readers.load.client_pods import ClientPods
 from zktui.util.redact import redact_log_line
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names
@@ -136,7 +137,7 @@ async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float,
     repeated = list_repeated(scan.scanner.count_other_messages() for scan in scans)
     evidence.unlisted_messages = len(repeated[MAX_REPEATED:])
     events = [*(event for scan in scans for event in scan.list_events()), *repeated[:MAX_REPEATED]]
-    named_events = await name_clients([_redact_lines(event) for event in events], sources.pods)
+    named_events = await name_clients([_redact_lines(event) for event in events], ClientPods(sources.pods))
     evidence.events += named_events  # Other readers add to the list during the lookups.
 
     for scan in scans:

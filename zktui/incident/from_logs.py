@@ -195,6 +195,8 @@ class IncidentScanner:
             roles.note_restart()
         elif signature.kind in ROLE_KINDS:
             roles.add_change(signature.kind, text, timestamp)
+        elif signature.kind in SYNC_KINDS:
+            roles.note_sync(timestamp)
         is_sync_of_join = signature.kind in _TRANSFER_KINDS and roles.is_last(EventKind.FOLLOWS)
         if signature.kind in ROLE_KINDS or is_sync_of_join:
             occurrences.change_indexes.append(len(roles.changes) - 1)
@@ -221,6 +223,11 @@ class IncidentScanner:
         """Return the events of the known messages."""
         events = (occurrences.to_event() for occurrences in (*self._closed, *self._open.values()))
         return sorted(events, key=attrgetter("timestamp"))
+
+    def list_current_changes(self, uid: str) -> list[RoleChange]:
+        """Return the role changes of a pod's server, voter or observer, since it last started."""
+        roles = self._roles.get(uid)
+        return [] if roles is None else roles.current_changes
 
     def list_epochs(self) -> set[int]:
         return {epoch for roles in self._roles.values() for epoch in roles.epochs}

@@ -118,6 +118,10 @@ class RoleChange(Struct, frozen=True):
     """Whether the attempt is known to have ended before the server served."""
     has_timed_out: bool = False
     """Whether the server waited in vain for its leader or its followers before it left."""
+    has_passed_init_limit: bool = False
+    """Whether a new leader gave up because too few followers had synced with it within initLimit."""
+    sync_began_at: float | None = None
+    """When a follower that joins began to receive a snapshot or the missed transactions."""
     leader: str | None = None
     """The first label of the lost leader's host name, if the log has it."""
     is_from_quiet_log: bool = False

@@ -22,6 +22,7 @@ _LEARNER_SERVES_TEXT = "Learner received UPTODATE message"
 """ZooKeeper 3.4 logs nothing when a follower has synced."""
 _READ_TIMEOUT_TEXT = "Read timed out"
 _WRITE_TIMEOUT_TEXT = "Closing connection to peer due to transaction timeout"
+_INIT_LIMIT_TEXT = "Waiting for a quorum of followers"
 _HANDLER_ERROR_PATTERN = re.compile(r"exception in LearnerHandler|shutdown while sock still open")
 _UNSYNCED_PATTERN = re.compile(r"(?:connectTo|registerWith|syncWith)Leader|Sync state: false")
 _HAD_QUORUM_PATTERN = re.compile(r"Not sufficient followers|Only \d+ followers")
@@ -40,8 +41,14 @@ class RoleTracker:
         """The epochs that the log mentions, without the 0 of an empty data directory."""
         self.is_observer = False
         self._member = member
+        self._changes_before_start = 0
         self._follower_left_at: float | None = None
         self._follower_timed_out_at: float | None = None
+
+    @property
+    def current_changes(self) -> list[RoleChange]:
+        """The changes since the server last started."""
+        return self.changes[self._changes_before_start :]
 
     def is_echo(self, text: str, timestamp: float) -> bool:
         """Return whether a line reports the loss of the leader that the exception before it has reported."""
@@ -63,6 +70,11 @@ class RoleTracker:
     def note_restart(self) -> None:
         if self._is_leader_waiting():
             self.changes[-1] = replace(self.changes[-1], has_failed=True)
+        self._changes_before_start = len(self.changes)
+
+    def note_sync(self, timestamp: float) -> None:
+        if self.is_last(EventKind.FOLLOWS):
+            self.changes[-1] = replace(self.changes[-1], sync_began_at=timestamp)
 
     def read_details(self, text: str, warning: str, timestamp: float) -> None:
         """Take a line of which `has_details` is true. `warning` is the message of the warning that it belongs to."""
@@ -107,7 +119,7 @@ class RoleTracker:
     def _explain_step_down(self, change: RoleChange, text: str) -> RoleChange:
         if self._is_leader_waiting() and not _HAD_QUORUM_PATTERN.search(text):
             self.changes[-1] = replace(self.changes[-1], has_failed=True)
-            return replace(change, has_failed=True)
+            return replace(change, has_failed=True, has_passed_init_limit=_INIT_LIMIT_TEXT in text)
 
         left_at = self._follower_left_at
         if left_at is None or change.timestamp - left_at > MAX_TICK_SECONDS:

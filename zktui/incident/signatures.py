@@ -113,6 +113,7 @@ DISCONNECTED_TEXT = "Disconnected from leader (with"
 """Followers and observers both log this, from ZooKeeper 3.6 on."""
 OBSERVING_TEXT = "Observing new leader"
 SNAP_TEXT = "Getting a snapshot from leader"
+QUOTA_PATH_PATTERN = re.compile(r"Quota exceeded: (/.{0,120}?) (?:\[current|count=|bytes=)")
 _OUR_ZXID_TEXT = " our last zxid is 0x"
 _DURATION_PATTERN = re.compile(r"took (\d{1,12}) ?ms")
 SIGNATURES = (
@@ -187,7 +188,7 @@ SIGNATURES = (
         EventKind.QUOTA_EXCEEDED,
         "Quota exceeded: ",
         _with_distinct_values("Quota exceeded on {}"),
-        re.compile(r"Quota exceeded: (/.{0,120}?) (?:\[current|count=|bytes=)"),
+        QUOTA_PATH_PATTERN,
         severe=True,
     ),
     _digest_mismatch("Digests are not matching"),

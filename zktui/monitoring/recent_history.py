@@ -1,30 +1,209 @@
-"""Remembers the last ten minutes of each ensemble."""
+"""Remembers the last ten minutes of each ensemble.
+
+The code that scans logs is loaded only when a log is read, which a healthy ensemble under an old leader never needs.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import asyncio
+import math
+from collections.abc import Coroutine, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
-from zktui.core.cache.view import ClusterView
+from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.diagnosis.facts import Activity
-from zktui.core.health.history import RecentHistory
-from zktui.core.zookeeper.types import EnsembleKey
+from zktui.core.diagnosis.syncs import is_being_moved
+from zktui.core.health.elections import ElectionWatch
+from zktui.core.health.history import HISTORY_SECONDS, MIN_ELECTIONS, RecentHistory, SyncState
+from zktui.core.interfaces.deltas import SourceKind
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.session import Session
+from zktui.util.concurrency import spawn_task
+
+if TYPE_CHECKING:
+    from zktui.monitoring.role_logs import RoleLogs
 
 Histories = Mapping[EnsembleKey, RecentHistory]
+
+MAX_YOUNG_RECEIVED = 10_000
+"""An election resets `Received`. Without `mntr`, only a leader that has received less is asked for its age."""
+AGE_TIMEOUT = 1.0
+MAX_ENSEMBLES = 6
+"""The most ensembles whose logs are read at one time."""
+SYNC_DELAY = 3.0
+"""The seconds for which a member looks before its log is read. A normal election is over by then."""
+SYNC_INTERVAL = 4.0
+SAME_ELECTION_SECONDS = 10.0
+"""How much later than the log the polls may show an election."""
 
 
 async def read_history(session: Session, view: ClusterView, activity: Activity) -> Histories:
     """Look back once, for a command."""
-    return {}
+    slots = asyncio.Semaphore(MAX_ENSEMBLES)
+
+    async def read(ensemble: EnsembleView) -> RecentHistory:
+        async with slots:
+            return await _look_back(session, ensemble, activity)
+
+    histories = await asyncio.gather(*map(read, view.ensembles))
+    return {ensemble.key: history for ensemble, history in zip(view.ensembles, histories, strict=True)}
+
+
+async def _look_back(session: Session, view: EnsembleView, activity: Activity) -> RecentHistory:
+    members = _list_possibly_syncing(view)
+    wants_elections = not _is_moving_member(view, activity) and await _may_have_had_elections(session, view)
+    if wants_elections:
+        members = _list_responding(view)
+    if not members:
+        return RecentHistory()
+
+    logs = _create_role_logs(session)
+    await logs.read(view, members)
+    elections = logs.list_elections(view) if wants_elections else ()
+    return RecentHistory(elections=tuple(elections), syncs=logs.judge_syncs(view))
+
+
+def _create_role_logs(session: Session) -> RoleLogs:
+    from zktui.monitoring.role_logs import RoleLogs  # noqa: PLC0415  # see the module's docstring
+
+    return RoleLogs(session.logs, session.clock)
+
+
+def _list_responding(view: EnsembleView) -> list[Member]:
+    silent_roles = (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
+    return [member for member in view.members if member.role not in silent_roles and not member.pod.is_terminating]
+
+
+def _can_elect(view: EnsembleView) -> bool:
+    return len(_list_responding(view)) + len(view.remote_voters) >= max(view.quorum.majority, 2)
+
+
+def _list_possibly_syncing(view: EnsembleView) -> list[Member]:
+    """Return the members whose logs would show a sync that keeps one of them from serving."""
+    responding = _list_responding(view)
+    looking = [member for member in responding if not member.role.is_serving]
+    if view.quorum.health is QuorumHealth.QUORUM:
+        return looking
+    return responding if looking and _can_elect(view) else []
+
+
+def _is_moving_member(view: EnsembleView, activity: Activity) -> bool:
+    return any(is_being_moved(member.pod, activity) for member in view.members)
+
+
+async def _may_have_had_elections(session: Session, view: EnsembleView) -> bool:
+    """Return whether the leader is young, or is being elected, and the epoch allows for enough elections."""
+    quorum = view.quorum
+    if quorum.health is not QuorumHealth.QUORUM:
+        return bool(_list_possibly_syncing(view))
+
+    leader = next((member for member in view.members if member.role is ServerMode.LEADER), None)
+    if leader is None or quorum.epoch is None or quorum.epoch <= MIN_ELECTIONS:
+        return False
+    detail = leader.report.detail
+    requests = leader.report.requests
+    if detail is None and requests is not None and requests.received < MAX_YOUNG_RECEIVED:
+        detail = await session.members.read_metrics(view.ensemble, leader.pod, AGE_TIMEOUT)
+    return detail is not None and detail.leader_uptime is not None and detail.leader_uptime < HISTORY_SECONDS * 1000
+
+
+@dataclass(slots=True)
+class _SyncWatch:
+    """The reads of one period in which some member does not serve."""
+
+    due: float
+    logs: RoleLogs | None = None
+    states: Mapping[str, SyncState] = field(default_factory=dict[str, SyncState])
+
+
+@dataclass(slots=True)
+class _Tracked:
+    watch: ElectionWatch = field(default_factory=ElectionWatch)
+    has_looked_back: bool = False
+    logged_elections: Sequence[float] = ()
+    syncs: _SyncWatch | None = None
+
+    def list_elections(self, now: float) -> tuple[float, ...]:
+        watched = self.watch.list_unexplained()
+        end = min(watched, default=math.inf) - SAME_ELECTION_SECONDS
+        earlier = (time for time in self.logged_elections if now - HISTORY_SECONDS < time < end)
+        return (*earlier, *watched)
 
 
 class HistoryMonitor:
+    """Watches the elections of all ensembles. If an ensemble is displayed, only its logs are read."""
+
     def __init__(self, session: Session) -> None:
+        from zktui.monitoring.message_monitor import MessageMonitor  # noqa: PLC0415  # `status` does not need it
+
         self._session = session
+        self._messages = MessageMonitor(session)
+        self._tracked: dict[EnsembleKey, _Tracked] = {}
+        self._tasks: set[asyncio.Task[None]] = set()
 
     def update(self, view: ClusterView, displayed: EnsembleKey | None, activity: Activity) -> Histories:
         """Start the reads that are due, and return what is known. This never waits."""
-        return {}
+        self._messages.update(view, displayed)
+        self._tracked = {ensemble.key: self._tracked.get(ensemble.key) or _Tracked() for ensemble in view.ensembles}
+
+        histories: dict[EnsembleKey, RecentHistory] = {}
+        for ensemble in view.ensembles:
+            tracked = self._tracked[ensemble.key]
+            is_moving = _is_moving_member(ensemble, activity)
+            may_read = displayed in (None, ensemble.key)
+            if view.is_live(SourceKind.PODS):  # Otherwise a restart would go unnoticed.
+                tracked.watch.observe(ensemble, view.timestamp, is_moving_member=is_moving)
+            if may_read and not is_moving:
+                self._start_due_look_back(tracked, ensemble)
+            self._watch_syncs(tracked, ensemble, _list_possibly_syncing(ensemble) if may_read else ())
+
+            messages = self._messages.get_messages(ensemble.key)
+            histories[ensemble.key] = RecentHistory(
+                elections=tracked.list_elections(view.timestamp),
+                syncs={} if tracked.syncs is None else tracked.syncs.states,
+                client_faults=messages.client_faults,
+                error=messages.error,
+            )
+        return histories
 
     async def close(self) -> None:
-        pass
+        tasks = list(self._tasks)
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, self._messages.close(), return_exceptions=True)
+
+    def _start_task(self, work: Coroutine[None, None, None]) -> None:
+        task = spawn_task(work, "reading the recent logs")
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    def _start_due_look_back(self, tracked: _Tracked, view: EnsembleView) -> None:
+        has_leader = view.quorum.health is QuorumHealth.QUORUM
+        if has_leader and not tracked.has_looked_back and len(self._tasks) < MAX_ENSEMBLES:
+            tracked.has_looked_back = True
+            self._start_task(self._read_elections(tracked, view))
+
+    async def _read_elections(self, tracked: _Tracked, view: EnsembleView) -> None:
+        if await _may_have_had_elections(self._session, view):
+            logs = _create_role_logs(self._session)
+            # The first members to reply make a quorum, so the roles of the others may still be unknown.
+            await logs.read(view, [member for member in view.members if member.pod.phase == "Running"])
+            tracked.logged_elections = logs.list_elections(view)
+
+    def _watch_syncs(self, tracked: _Tracked, view: EnsembleView, members: Sequence[Member]) -> None:
+        now = self._session.clock.now()
+        if not members:
+            tracked.syncs = None
+        elif tracked.syncs is None:
+            tracked.syncs = _SyncWatch(due=now + SYNC_DELAY)
+        elif now >= tracked.syncs.due and len(self._tasks) < MAX_ENSEMBLES:
+            tracked.syncs.due = math.inf
+            self._start_task(self._read_syncs(tracked.syncs, view, members))
+
+    async def _read_syncs(self, watch: _SyncWatch, view: EnsembleView, members: Sequence[Member]) -> None:
+        watch.logs = watch.logs or _create_role_logs(self._session)
+        await watch.logs.read(view, members)
+        watch.states = watch.logs.judge_syncs(view)
+        watch.due = self._session.clock.now() + SYNC_INTERVAL

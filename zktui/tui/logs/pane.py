@@ -12,6 +12,7 @@ from textual.style import Style
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.diagnosis.problem import Problem
+from zktui.core.interfaces import LogSource
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.logs.query import SearchQuery
@@ -92,8 +93,15 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
     LogPane > LogView { height: 1fr; }
     """
 
-    def __init__(self, session: Session, *, id: str | None = None, title_key: str = "") -> None:  # noqa: A002  # Textual's own name
-        """`title_key` is the key that focuses the pane, if there is one."""
+    def __init__(
+        self,
+        session: Session,
+        *,
+        id: str | None = None,  # noqa: A002  # Textual's own name
+        title_key: str = "",
+        logs: LogSource | None = None,
+    ) -> None:
+        """`title_key` is the key that focuses the pane, if there is one. `logs` replaces the session's source."""
         super().__init__(id=id)
         self._title_key = title_key
         self._session = session
@@ -102,7 +110,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         self._prompt = Prompt()
         append = self.guard_callback(self._log_view.extend)
         insert = self.guard_callback(self._log_view.insert)
-        self._feed = LogFeed(session.logs, session.clock, append, self.report_error, on_late_lines=insert)
+        self._feed = LogFeed(logs or session.logs, session.clock, append, self.report_error, on_late_lines=insert)
         self._ensemble_key: EnsembleKey | None = None
         self._member_names: tuple[str, ...] = ()
         self._stale_since = ""

@@ -180,7 +180,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._top_row = Horizontal(id="top", classes="-shown")
         self._ensemble_pane = EnsemblePane(session.config.screen.columns)
         self._nodes_pane = NodesPane()
-        self._log_pane = LogPane(session, id="logs", title_key="2")
+        self._log_pane = LogPane(session, id="logs", title_key="2", logs=session.log_tap)
         self._znode_pane = ZnodePane(session, id="znodes")
         self._checks_pane = ChecksPane(session, id="checks")
 

@@ -1,0 +1,48 @@
+"""Finds in the logs the elections that no restart explains, by the rule of `core.health.elections`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+
+from zktui.core.cache.view import EnsembleView
+from zktui.core.health.elections import is_unexplained
+from zktui.incident.model import JOIN_KINDS, EventKind, IncidentEvent, RoleChange
+from zktui.incident.quorum_loss import SAME_ELECTION_SECONDS, QuorumLoss, find_quorum_losses
+from zktui.incident.voters import count_voters, get_sync_timeout, list_observers
+
+
+def list_unexplained_elections(
+    view: EnsembleView, events: Iterable[IncidentEvent], changes: Mapping[str, Sequence[RoleChange]]
+) -> list[float]:
+    """Return when each new leader began to serve. `changes` has those of each member's running server."""
+    observers = list_observers(view)
+    voter_events = (event for event in events if event.member not in observers)
+    voter_changes = [own for name, own in changes.items() if name not in observers]
+
+    times: list[float] = []
+    for loss in find_quorum_losses(voter_events, count_voters(view), get_sync_timeout(view)):
+        if loss.ended_at is None or not loss.is_end_confirmed:
+            continue
+        departures = [departure for own in voter_changes if (departure := _find_survived_departure(own, loss))]
+        survivors = {departure.member for departure in departures}
+        old_leaders = (departure.member for departure in departures if departure.kind is EventKind.STEPPED_DOWN)
+        if any(is_unexplained(view, leader, survivors) for leader in old_leaders):
+            times.append(loss.ended_at)
+    return times
+
+
+def _find_survived_departure(changes: Sequence[RoleChange], loss: QuorumLoss) -> RoleChange | None:
+    """Return how a server that served until the loss left its role, if it has gone on to take another."""
+    joined_at = -math.inf
+    for index, change in enumerate(changes):
+        if change.kind in JOIN_KINDS:
+            joined_at = change.timestamp
+            continue
+        has_served_until_loss = (
+            joined_at < loss.noticed_at and change.timestamp >= loss.started_at - SAME_ELECTION_SECONDS
+        )
+        if has_served_until_loss and not change.has_failed:
+            has_gone_on = any(later.kind in JOIN_KINDS for later in changes[index + 1 :])
+            return change if has_gone_on else None
+    return None
