@@ -13,8 +13,9 @@ from zktui.core.logs.quote_selection import make_quotable
 from zktui.incident.client_addresses import format_client, name_clients
 from zktui.incident.from_logs import EVENT_GAP, IncidentScanner
 from zktui.incident.message_sample import CLIENT_FAULTS
-from zktui.incident.model import IncidentEvent, LoggedClient
-from zktui.incident.signatures import QUOTA_PATH_PATTERN
+from zktui.incident.model import EventKind, IncidentEvent, LoggedClient
+from zktui.incident.repeated_messages import MessageCounter, add_exception, parse_warning
+from zktui.incident.signatures import QUOTA_PATH_PATTERN, match_signature
 from zktui.readers.load.client_pods import ClientPods, PodLocator
 from zktui.util.structs import replace
 from zktui.util.text import parse_timestamp
@@ -22,6 +23,7 @@ from zktui.util.text import parse_timestamp
 MIN_OCCURRENCES = 3
 MIN_SPAN_SECONDS = 10.0
 """A shorter burst is a single mishap, however many lines it has."""
+_JUDGED_KINDS = (*CLIENT_FAULTS, EventKind.DIGEST_MISMATCH, EventKind.CONNECTION_LIMIT)
 
 LogEvents = Sequence[Sequence[LogLine]]
 """The sampled events of one member."""
@@ -43,7 +45,9 @@ class RecurringMessages:
         """A client that is turned away tries the next member, so the events of all members count together."""
         events: list[IncidentEvent] = []
         for sample in samples:
-            events += _scan(sample).list_events()
+            scanner = IncidentScanner()
+            scanner.feed(line for lines in sample for line in lines)
+            events += scanner.list_events()
             await asyncio.sleep(0)
 
         faults: list[ClientFault] = []
@@ -84,14 +88,20 @@ class RecurringMessages:
         return RecurringError(self._quote.text, tuple(members))
 
 
-def _scan(sample: LogEvents) -> IncidentScanner:
-    scanner = IncidentScanner()
-    scanner.feed(line for event in sample for line in event)
-    return scanner
-
-
 def _iter_errors(sample: LogEvents) -> Iterator[tuple[str, IncidentEvent]]:
-    for pattern, repetitions in _scan(sample).count_other_messages().by_pattern.items():
+    """Unlike the timeline, this also counts an error that has a name, such as a full disk, unless a rule judges it."""
+    counter = MessageCounter()
+    for lines in sample:
+        warning = parse_warning(lines[0])
+        if warning is None:
+            continue
+        for line in lines[1:]:
+            add_exception(warning, line.text)
+        signatures = (match_signature(expand_json(line.text)) for line in lines)
+        warning.is_known = any(signature is not None and signature.kind in _JUDGED_KINDS for signature in signatures)
+        counter.add(warning)
+
+    for pattern, repetitions in counter.by_pattern.items():
         if repetitions.is_repeated and (event := repetitions.to_event()).severe:
             yield pattern, event
 

@@ -8,8 +8,9 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Coroutine, Mapping, Sequence
-from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
+
+from msgspec import Struct, field
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.diagnosis.facts import Activity
@@ -109,17 +110,15 @@ async def _may_have_had_elections(session: Session, view: EnsembleView) -> bool:
     return detail is not None and detail.leader_uptime is not None and detail.leader_uptime < HISTORY_SECONDS * 1000
 
 
-@dataclass(slots=True)
-class _SyncWatch:
+class _SyncWatch(Struct):
     """The reads of one period in which some member does not serve."""
 
     due: float
     logs: RoleLogs | None = None
-    states: Mapping[str, SyncState] = field(default_factory=dict[str, SyncState])
+    states: Mapping[str, SyncState] = {}
 
 
-@dataclass(slots=True)
-class _Tracked:
+class _Tracked(Struct):
     watch: ElectionWatch = field(default_factory=ElectionWatch)
     has_looked_back: bool = False
     logged_elections: Sequence[float] = ()

@@ -21,9 +21,8 @@ from zktui.incident.unexplained_elections import list_unexplained_elections
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
 
-FIRST_TAIL_LINES = 20_000
-NEXT_TAIL_LINES = 5_000
-"""The most lines that a later read of the same log asks for."""
+TAIL_LINES = 20_000
+"""The most lines of one read. A server without a leader logs a stack trace for each client that it turns away."""
 READ_TIMEOUT = 3.0
 
 
@@ -38,7 +37,6 @@ class _RoleLog:
         self._logs = logs
         self._container = container
         self._last_stamp = format_log_stamp(since)
-        self._tail = FIRST_TAIL_LINES
         self._is_denied = False
 
     async def read(self) -> None:
@@ -47,18 +45,17 @@ class _RoleLog:
         lines = await self._fetch()
         last_key = stamp_sort_key(self._last_stamp)
         new_lines = [line for line in lines if stamp_sort_key(line.stamp) > last_key]
-        if len(new_lines) >= self._tail:  # The lines in between may have ended the last role.
+        if len(new_lines) >= TAIL_LINES:  # The lines in between may have ended the last role.
             self.scanner = IncidentScanner()
         if new_lines:
             self._last_stamp = new_lines[-1].stamp
-            self._tail = NEXT_TAIL_LINES
 
         for start in range(0, len(new_lines), CHUNK_LINES):
             self.scanner.feed(new_lines[start : start + CHUNK_LINES])
             await asyncio.sleep(0)
 
     async def _fetch(self) -> list[LogLine]:
-        log_range = LogRange(tail=self._tail, since=self._last_stamp)
+        log_range = LogRange(tail=TAIL_LINES, since=self._last_stamp)
         stream = cast("AsyncGenerator[LogBatch]", self._logs.read(self.pod.key, self._container, log_range))
         lines: list[LogLine] = []
         self.is_current = False

@@ -8,7 +8,8 @@ serves in them, so they do not count.
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass, field
+
+from msgspec import Struct, field
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.health.history import HISTORY_SECONDS
@@ -24,8 +25,7 @@ def is_unexplained(view: EnsembleView, old_leader: str, survivors: Collection[st
     return old_leader in survivors and len(survivors) >= max(view.quorum.majority, 2)
 
 
-@dataclass(slots=True)
-class _Term:
+class _Term(Struct):
     epoch: int
     leader: str
     servers: frozenset[ServerStart]
@@ -33,8 +33,7 @@ class _Term:
     has_planned_end: bool = False
 
 
-@dataclass(slots=True)
-class _Election:
+class _Election(Struct):
     timestamp: float
     ended_term: _Term
     survivors: set[str] = field(default_factory=set[str])
