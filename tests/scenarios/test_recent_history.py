@@ -96,6 +96,9 @@ def test_restarts_under_load_raise_no_alarm(own_cluster):
 
 
 def test_faults_of_clients_and_errors_are_named_while_they_keep_coming(own_cluster):
+    run_kubectl(own_cluster, "set", "env", "statefulset/zk", "JAVA_TOOL_OPTIONS=-Dzookeeper.enforceQuota=true")
+    run_kubectl(own_cluster, "delete", "pods", "--selector=app=zk", "--grace-period=1")
+    own_cluster.wait_for_quorum()
     addresses = read_addresses(own_cluster)
     server = addresses[own_cluster.read_ensemble()["leader"]]
 
