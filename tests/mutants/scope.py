@@ -18,6 +18,12 @@ GROUPS: dict[str, dict[str, str]] = {
     "health": {
         "core/diagnosis/rules/clients.py": WHOLE_MODULE,
         "core/diagnosis/rules/data.py": WHOLE_MODULE,
+        "core/diagnosis/rules/history.py": WHOLE_MODULE,
+        "core/diagnosis/syncs.py": WHOLE_MODULE,
+        "core/health/elections.py": WHOLE_MODULE,
+        "incident/recurring.py": WHOLE_MODULE,
+        "incident/sync_attempts.py": WHOLE_MODULE,
+        "incident/unexplained_elections.py": WHOLE_MODULE,
         "readers/health/connection_limit.py": WHOLE_MODULE,
         "readers/health/data_reader.py": WHOLE_MODULE,
         "readers/health/measure.py": WHOLE_MODULE,
@@ -181,6 +187,12 @@ DECIDING_DESCRIPTIONS = (
 )
 """The functions whose names suggest wording, but whose empty result lets a change go ahead."""
 
-TEST_PATHS = ("tests/unit/core", "tests/unit/maintenance", "tests/unit/operations", "tests/unit/znodes")
+TEST_PATHS = (
+    "tests/unit/core",
+    "tests/unit/maintenance",
+    "tests/unit/monitoring",
+    "tests/unit/operations",
+    "tests/unit/znodes",
+)
 TEST_MARKERS = "not (cluster or explore)"
 """Only tests that run for every push count, and only those that start no server."""

@@ -18,6 +18,7 @@ from zktui.core.diagnosis.syncs import is_being_moved
 from zktui.core.health.elections import ElectionWatch
 from zktui.core.health.history import HISTORY_SECONDS, MIN_ELECTIONS, RecentHistory, SyncState
 from zktui.core.interfaces.deltas import SourceKind
+from zktui.core.logs.advice import KnownError
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.session import Session
@@ -33,6 +34,7 @@ MAX_YOUNG_RECEIVED = 10_000
 AGE_TIMEOUT = 1.0
 MAX_ENSEMBLES = 6
 """The most ensembles whose logs are read at one time."""
+LOOK_BACK_INTERVAL = 30.0
 SYNC_DELAY = 3.0
 """The seconds for which a member looks before its log is read. A normal election is over by then."""
 SYNC_INTERVAL = 4.0
@@ -63,7 +65,9 @@ async def _look_back(session: Session, view: EnsembleView, activity: Activity) -
     logs = _create_role_logs(session)
     await logs.read(view, members)
     elections = logs.list_elections(view) if wants_elections else ()
-    return RecentHistory(elections=tuple(elections), syncs=logs.judge_syncs(view))
+    return RecentHistory(
+        elections=tuple(elections), fatal_errors=logs.find_fatal_errors(), syncs=logs.judge_syncs(view)
+    )
 
 
 def _create_role_logs(session: Session) -> RoleLogs:
@@ -120,8 +124,9 @@ class _SyncWatch(Struct):
 
 class _Tracked(Struct):
     watch: ElectionWatch = field(default_factory=ElectionWatch)
-    has_looked_back: bool = False
+    looked_back_at: float | None = None
     logged_elections: Sequence[float] = ()
+    fatal_errors: Mapping[str, KnownError] = {}
     syncs: _SyncWatch | None = None
 
     def list_elections(self, now: float) -> tuple[float, ...]:
@@ -129,6 +134,13 @@ class _Tracked(Struct):
         end = min(watched, default=math.inf) - SAME_ELECTION_SECONDS
         earlier = (time for time in self.logged_elections if now - HISTORY_SECONDS < time < end)
         return (*earlier, *watched)
+
+    def has_new_elections(self, now: float) -> bool:
+        """Return whether elections are a problem, and the logs have not been searched for the cause of the last."""
+        if self.looked_back_at is None or now - self.looked_back_at < LOOK_BACK_INTERVAL:
+            return False
+        elections = self.list_elections(now)
+        return len(elections) >= MIN_ELECTIONS and elections[-1] > self.looked_back_at
 
 
 class HistoryMonitor:
@@ -161,6 +173,7 @@ class HistoryMonitor:
             messages = self._messages.get_messages(ensemble.key)
             histories[ensemble.key] = RecentHistory(
                 elections=tracked.list_elections(view.timestamp),
+                fatal_errors=tracked.fatal_errors,
                 syncs={} if tracked.syncs is None else tracked.syncs.states,
                 client_faults=messages.client_faults,
                 error=messages.error,
@@ -179,17 +192,32 @@ class HistoryMonitor:
         task.add_done_callback(self._tasks.discard)
 
     def _start_due_look_back(self, tracked: _Tracked, view: EnsembleView) -> None:
-        has_leader = view.quorum.health is QuorumHealth.QUORUM
-        if has_leader and not tracked.has_looked_back and len(self._tasks) < MAX_ENSEMBLES:
-            tracked.has_looked_back = True
-            self._start_task(self._read_elections(tracked, view))
+        if view.quorum.health is not QuorumHealth.QUORUM or len(self._tasks) >= MAX_ENSEMBLES:
+            return
 
-    async def _read_elections(self, tracked: _Tracked, view: EnsembleView) -> None:
+        now = self._session.clock.timestamp()
+        if tracked.looked_back_at is None:
+            tracked.looked_back_at = now
+            self._start_task(self._read_earlier_elections(tracked, view))
+        elif tracked.has_new_elections(now):
+            tracked.looked_back_at = now
+            self._start_task(self._read_fatal_errors(tracked, view))
+
+    async def _read_earlier_elections(self, tracked: _Tracked, view: EnsembleView) -> None:
         if await _may_have_had_elections(self._session, view):
-            logs = _create_role_logs(self._session)
-            # The first members to reply make a quorum, so the roles of the others may still be unknown.
-            await logs.read(view, [member for member in view.members if member.pod.phase == "Running"])
+            logs = await self._read_all_logs(view)
             tracked.logged_elections = logs.list_elections(view)
+            tracked.fatal_errors = logs.find_fatal_errors()
+
+    async def _read_fatal_errors(self, tracked: _Tracked, view: EnsembleView) -> None:
+        logs = await self._read_all_logs(view)
+        tracked.fatal_errors = logs.find_fatal_errors()
+
+    async def _read_all_logs(self, view: EnsembleView) -> RoleLogs:
+        logs = _create_role_logs(self._session)
+        # The first members to reply make a quorum, so the roles of the others may still be unknown.
+        await logs.read(view, [member for member in view.members if member.pod.phase == "Running"])
+        return logs
 
     def _watch_syncs(self, tracked: _Tracked, view: EnsembleView, members: Sequence[Member]) -> None:
         now = self._session.clock.now()

@@ -12,10 +12,12 @@ from zktui.core.diagnosis.suspects import MAX_SUSPECTS
 from zktui.core.health.history import HISTORY_SECONDS, SyncState
 from zktui.core.interfaces import Clock, LogBatch, LogRange, LogSource
 from zktui.core.kube.objects import Pod
+from zktui.core.logs.advice import KnownError, find_known_error
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import Member
 from zktui.incident.from_logs import IncidentScanner
 from zktui.incident.log_scan import CHUNK_LINES
+from zktui.incident.model import EventKind
 from zktui.incident.sync_attempts import judge_syncs
 from zktui.incident.unexplained_elections import list_unexplained_elections
 from zktui.logs.sort_keys import stamp_sort_key
@@ -24,6 +26,7 @@ from zktui.logs.timestamps import format_log_stamp
 TAIL_LINES = 20_000
 """The most lines of one read. A server without a leader logs a stack trace for each client that it turns away."""
 READ_TIMEOUT = 3.0
+_FATAL_KINDS = (EventKind.OUT_OF_MEMORY, EventKind.DISK_FULL)
 
 
 class _RoleLog:
@@ -95,6 +98,16 @@ class RoleLogs:
         events = [event for log in logs for event in log.scanner.list_events()]
         changes = {log.pod.name: log.scanner.list_current_changes(log.pod.uid) for log in logs}
         return list_unexplained_elections(view, events, changes)
+
+    def find_fatal_errors(self) -> Mapping[str, KnownError]:
+        """Return the last exhausted heap or full volume of each member that has logged one."""
+        errors: dict[str, KnownError] = {}
+        for log in self._logs.values():
+            for event in log.scanner.list_events():
+                text = "\n".join(line.text for line in event.lines)
+                if event.kind in _FATAL_KINDS and (error := find_known_error(text)):
+                    errors[log.pod.name] = error
+        return errors
 
     def judge_syncs(self, view: EnsembleView) -> Mapping[str, SyncState]:
         """Return the states by pod UID."""

@@ -33,9 +33,9 @@ async def test_third_election_is_a_problem_for_ten_minutes(scene):
     await scene.update()
     for epoch, leader in enumerate(LEADERS, 13):
         assert not scene.codes
+        assert scene.world.logs.read_calls == []
         await elect(scene, leader, epoch)
     assert scene.problems[ELECTIONS].figure.startswith("3 in")
-    assert scene.world.logs.read_calls == []
 
     scene.advance(559)
     await scene.update()
@@ -43,6 +43,17 @@ async def test_third_election_is_a_problem_for_ten_minutes(scene):
     scene.advance(2)
     await scene.update()
     assert not scene.codes
+
+
+async def test_elections_name_a_heap_that_runs_out_without_a_restart(scene):
+    await scene.update()
+    scene.log(0, 1, "ERROR Severe unrecoverable error\njava.lang.OutOfMemoryError: Java heap space")
+    for epoch, leader in enumerate(LEADERS, 13):
+        await elect(scene, leader, epoch)
+
+    problem = scene.problems[ELECTIONS]
+    assert problem.message == "Leader elections keep repeating: out of Java heap on zk-1"
+    assert problem.next_step.startswith("raise the heap size")
 
 
 async def test_failed_attempts_raise_the_epoch_but_count_as_one_election(scene):

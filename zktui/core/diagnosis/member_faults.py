@@ -18,7 +18,7 @@ from zktui.core.logs.quote_selection import MAX_CURRENT_AGE
 from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.util.structs import replace
-from zktui.util.text import capitalize_first, lower_first, to_sentence
+from zktui.util.text import capitalize_first
 
 NOT_SERVING = "does not serve"
 RESTARTING = "keeps restarting"
@@ -73,7 +73,7 @@ def _explain_quote(quote: LogQuote | None, timestamp: float, *, is_looking: bool
     fits_state = error.is_fatal or (is_looking and not quote.is_previous)
     if is_stale or not fits_state:
         return None
-    return Cause(error.reason, error.fault, next_step=to_sentence(lower_first(error.advice)))
+    return Cause(error.reason, error.fault, next_step=error.next_step)
 
 
 def _add_exit(logged: Cause, ended: Cause | None) -> Cause:

@@ -27,7 +27,7 @@ def explain_sync(member: Member, facts: Facts) -> Cause | None:
     if state is None or is_restarting or is_being_moved(pod, facts.activity):
         return None
     if facts.view.quorum.health is QuorumHealth.QUORUM:
-        text = "it is still syncing with the leader"
+        text = "still syncing with the leader"
     else:
         text = "the new leader waits for its followers to sync"
     return Cause(SYNCING, text, next_step="wait for the sync to finish. A restart would begin it again.")

@@ -7,6 +7,8 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
+from zktui.core.logs.advice import KnownError
+
 HISTORY_SECONDS = 600.0
 MIN_ELECTIONS = 3
 """The number of unexplained elections that is a problem."""
@@ -45,6 +47,8 @@ class RecurringError(Struct, frozen=True):
 class RecentHistory(Struct, frozen=True, kw_only=True):
     elections: tuple[float, ...] = ()
     """The times of the elections that no restart, eviction or run explains, oldest first."""
+    fatal_errors: Mapping[str, KnownError] = {}
+    """By the pod's name, the last error that ends a leader's term but not its server. Read only after elections."""
     syncs: Mapping[str, SyncState] = {}
     """By pod UID."""
     client_faults: tuple[ClientFault, ...] = ()

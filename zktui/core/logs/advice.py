@@ -6,6 +6,8 @@ import re
 
 from msgspec import Struct
 
+from zktui.util.text import lower_first, to_sentence
+
 
 class KnownError(Struct, frozen=True, kw_only=True):
     pattern: str
@@ -17,6 +19,10 @@ class KnownError(Struct, frozen=True, kw_only=True):
     """What to do, without a final period. Its first word is no name."""
     is_fatal: bool = True
     """False if a server that logs it stays up, so that it can only explain a member that finds no leader."""
+
+    @property
+    def next_step(self) -> str:
+        return to_sentence(lower_first(self.advice))
 
 
 _CHECK_MYID = "whether the volume has another member's myid, for example after a restore"

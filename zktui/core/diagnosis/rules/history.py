@@ -7,8 +7,9 @@ from typing import NamedTuple
 
 from zktui.core.advice.command_hints import format_zktui
 from zktui.core.diagnosis.facts import Facts
-from zktui.core.diagnosis.problem import Problem, Severity, SubjectKind
+from zktui.core.diagnosis.problem import Cause, Problem, Severity, SubjectKind
 from zktui.core.health.history import MIN_ELECTIONS, ClientFault, ClientFaultKind, RecurringError
+from zktui.core.logs.advice import find_known_error
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.util.structs import replace
 from zktui.util.text import format_time, summarize_names
@@ -75,9 +76,16 @@ def _build_elections_problem(facts: Facts) -> Problem:
         "Leader elections keep repeating",
         "check the network between the members, and the leaders for pauses and slow disks.",
     )
-    figure = f"{len(elections)} in 10 minutes, the last at {format_time(elections[-1])}"
     problem = _build_problem(REPEATED_ELECTIONS, wording, facts)
-    return replace(problem, figure=figure, evidence=("No restart or eviction explains them",))
+    errors = facts.health.history.fatal_errors
+    if not errors:
+        figure = f"{len(elections)} in 10 minutes, the last at {format_time(elections[-1])}"
+        return replace(problem, figure=figure, evidence=("No restart or eviction explains them",))
+
+    error = next(iter(errors.values()))
+    names = summarize_names(name for name, own in errors.items() if own == error)
+    cause = Cause(error.reason, f"{error.fault} on {names}")
+    return replace(problem, cause=cause, next_step=error.next_step)
 
 
 def _build_client_problem(fault: ClientFault, facts: Facts) -> Problem:
@@ -89,6 +97,8 @@ def _iter_error_problem(error: RecurringError, facts: Facts) -> Iterator[Problem
     """The problem of a member that is down quotes its log itself."""
     names = [member.pod.name for member in facts.members if member.pod.name in error.members and not member.is_down]
     if names:
-        wording = _Wording(f"Repeated {error.text}", "read the whole message, and check whether clients are affected.")
+        known = find_known_error(error.text)
+        next_step = "read the whole message, and check whether clients are affected."
+        wording = _Wording(f"Repeated {error.text}", next_step if known is None else known.next_step)
         problem = _build_problem(REPEATED_ERROR, wording, facts)
         yield replace(problem, severity=Severity.INFO, evidence=(f"Logged by {summarize_names(names)}",))
