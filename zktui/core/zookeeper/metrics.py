@@ -2,9 +2,34 @@
 
 from __future__ import annotations
 
+import enum
 from collections.abc import Mapping
 
 from msgspec import Struct
+
+_OLD_VERSIONS = ("3.3.", "3.4.", "3.5.")
+
+
+class CounterAccess(enum.Enum):
+    """Whether a server's counters can be read, as far as zktui's requests have shown."""
+
+    UNKNOWN = enum.auto()
+    READABLE = enum.auto()
+    OLD_VERSION = enum.auto()
+    NO_PROVIDER = enum.auto()
+    """The server answers, but its metrics provider reports nothing."""
+    NO_MNTR = enum.auto()
+    """`mntr` is disabled, and no AdminServer was found."""
+    NO_ADMIN_SERVER = enum.auto()
+    """The client port takes no four-letter word from zktui, and no AdminServer was found."""
+
+    @property
+    def is_missing(self) -> bool:
+        return self not in (CounterAccess.UNKNOWN, CounterAccess.READABLE)
+
+
+def predates_counters(version: str) -> bool:
+    return version.startswith(_OLD_VERSIONS)
 
 
 class RequestCount(Struct, frozen=True):
@@ -75,6 +100,9 @@ class ServerMetrics(Struct, frozen=True, kw_only=True):
     uptime: int | None = None
     """The milliseconds since the server last joined a quorum."""
     global_sessions: int | None = None
+    """The sessions that the whole ensemble knows. The leader expires them."""
+    local_sessions: int | None = None
+    """With `localSessionsEnabled`, the sessions that only this server knows. It expires them itself."""
     watches: int | None = None
     data_bytes: int | None = None
     open_files: int | None = None

@@ -29,7 +29,7 @@ _COMMON_KEYS = {
 _LEADER_KEYS = {"synced_followers": "synced_followers", "leader_uptime": "leader_uptime"}
 _DETAIL_KEYS = {**_COMMON_KEYS, **_LEADER_KEYS, "local_sessions": "local_sessions"}
 """The server's key for each field of `MemberDetail`."""
-_COUNTER_KEYS = ("connection_rejected", "digest_mismatches_count")
+_COUNTER_KEYS = ("connection_rejected", "digest_mismatches_count", "global_sessions", "local_sessions")
 _TEXT_KEYS = ("version", "server_state")
 
 
@@ -72,10 +72,11 @@ def has_all_mntr_keys(text: str) -> bool:
     The reply has no end marker, and about 400 lines of unneeded metrics follow these keys.
     """
     fields = _split_fields(f"{text}\n")
-    required = [*_TEXT_KEYS, *_COMMON_KEYS.values(), *_COUNTER_KEYS]
+    required = [*_COMMON_KEYS.values(), *_COUNTER_KEYS]
     if fields.get("server_state") == ServerMode.LEADER:
         required += _LEADER_KEYS.values()
-    return all(key in fields for key in required) and _find_timing(fields, "fsynctime") is not None
+    has_counts = all(_find_count(fields, key) is not None for key in required)
+    return has_counts and all(key in fields for key in _TEXT_KEYS) and _find_timing(fields, "fsynctime") is not None
 
 
 def _split_fields(text: str) -> dict[str, object]:
@@ -91,8 +92,13 @@ def _parse_number(text: str) -> float | None:
         return None
 
 
+def _find_count(fields: Mapping[str, object], key: str) -> int | None:
+    """Return a counter or a gauge. Newer Prometheus clients, such as Pulsar's, append `_total` to a counter's name."""
+    return to_count(fields.get(key, fields.get(f"{key}_total")))
+
+
 def _build_detail(fields: Mapping[str, object]) -> MemberDetail:
-    counts = {name: to_count(fields.get(key)) for name, key in _DETAIL_KEYS.items()}
+    counts = {name: _find_count(fields, key) for name, key in _DETAIL_KEYS.items()}
     return MemberDetail(**counts, metrics=None, at=-math.inf)
 
 
@@ -107,15 +113,16 @@ def _build_counters(fields: Mapping[str, object]) -> ServerMetrics:
     detail = _build_detail(fields)
     return ServerMetrics(
         fsyncs=_find_timing(fields, "fsynctime"),
-        refused_connections=to_count(fields.get("connection_rejected")),
+        refused_connections=_find_count(fields, "connection_rejected"),
         expired_sessions=detail.expired_sessions,
-        digest_mismatches=to_count(fields.get("digest_mismatches_count")),
-        uptime=to_count(fields.get("uptime")),
-        global_sessions=to_count(fields.get("global_sessions")),
+        digest_mismatches=_find_count(fields, "digest_mismatches_count"),
+        uptime=_find_count(fields, "uptime"),
+        global_sessions=_find_count(fields, "global_sessions"),
+        local_sessions=detail.local_sessions,
         watches=detail.watches,
         data_bytes=detail.data_bytes,
-        open_files=to_count(fields.get("open_file_descriptor_count")),
-        max_files=to_count(fields.get("max_file_descriptor_count")),
+        open_files=_find_count(fields, "open_file_descriptor_count"),
+        max_files=_find_count(fields, "max_file_descriptor_count"),
     )
 
 
