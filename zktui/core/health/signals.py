@@ -12,7 +12,7 @@ from zktui.core.load.meter import MemberMeter
 from zktui.core.load.model import SLOW_MILLISECONDS
 from zktui.core.load.recent import MAX_STEP, RecentReadings, Step
 from zktui.core.zookeeper.metrics import Timing
-from zktui.core.zookeeper.types import ServerMode
+from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.util.text import format_count, format_duration
 
 LASTING_SECONDS = 8.0
@@ -25,6 +25,8 @@ MINUTE = 65.0
 """A minute, and the time by which an idle server's reading may be late."""
 MIN_EXPIRIES = 10
 EXPIRY_SHARE = 0.2
+NAMED_SHARE = 0.5
+"""A member is named for a wave if it expired this share of what the member with the most expiries did."""
 
 
 def assess_members(history: LoadHistory, now: float) -> dict[str, MemberHealth]:
@@ -32,6 +34,7 @@ def assess_members(history: LoadHistory, now: float) -> dict[str, MemberHealth]:
     measured = history.list_measured()
     leader = next((meter for member, meter in measured if member.role is ServerMode.LEADER), None)
     has_leader = not history.has_silent_leader(now)
+    expiring = {member.pod.name: meter.recent for member, meter in measured if _expires_sessions(member, meter, now)}
 
     healths: dict[str, MemberHealth] = {}
     for member, meter in measured:
@@ -39,7 +42,6 @@ def assess_members(history: LoadHistory, now: float) -> dict[str, MemberHealth]:
         latest = meter.recent.get_latest(now)
         recent = meter.recent if latest is not None else RecentReadings()
         load = meter.measure(now, has_leader=has_leader)
-        is_leading = member.role in (ServerMode.LEADER, ServerMode.STANDALONE)
         healths[member.pod.name] = MemberHealth(
             fsync_time=_assess_fsync_time(recent, now),
             latency=_assess_latency(recent, load.latency),
@@ -47,7 +49,7 @@ def assess_members(history: LoadHistory, now: float) -> dict[str, MemberHealth]:
             stall=_assess_stall(meter, load.outstanding, is_stalled=load.is_stalled),
             pauses=assess_pauses(meter.poll_times, peers, now),
             refusals=_assess_refusals(recent),
-            expiries=_assess_expiries(recent) if is_leading else None,
+            expiries=_assess_expiries(recent, list(expiring.values())) if member.pod.name in expiring else None,
             mismatches=_assess_mismatches(recent, leader.recent, now) if leader not in (None, meter) else None,
             open_files=assess_open_files(latest.metrics if latest is not None else None),
         )
@@ -140,21 +142,48 @@ def _assess_refusals(recent: RecentReadings) -> Signal | None:
     return Signal(level, f"{_count(rises):,} in {_format_span(rises)}")
 
 
-def _assess_expiries(recent: RecentReadings) -> Signal | None:
-    steps = recent.list_steps(lambda metrics: metrics.expired_sessions)
+def _expires_sessions(member: Member, meter: MemberMeter, now: float) -> bool:
+    """Return whether the member is known to expire sessions. Only with local sessions do others than the leader."""
+    if not member.role.is_serving or meter.recent.get_latest(now) is None:
+        return False
+    if member.role in (ServerMode.LEADER, ServerMode.STANDALONE):
+        return True
+    has_local_sessions = any(reading.metrics.local_sessions for reading in meter.recent.readings)
+    return has_local_sessions or _count(_list_expiries(meter.recent)) > 0
+
+
+def _list_expiries(recent: RecentReadings) -> list[Step]:
+    return recent.list_steps(lambda metrics: metrics.expired_sessions)
+
+
+def _assess_expiries(recent: RecentReadings, expiring: Sequence[RecentReadings]) -> Signal | None:
+    """Judge a member's part in the expiries of all members, so that local sessions do not change what a wave is."""
+    steps = _list_expiries(recent)
     if not steps:
         return None
 
     for rise in reversed(_list_current_rises(steps)):
         minute = [step for step in _list_last_minute(steps, rise.end) if step.change.count]
-        readings = (reading for reading in recent.readings if minute[0].start <= reading.at <= rise.end)
+        counts = [_count(_list_last_minute(_list_expiries(server), rise.end)) for server in expiring]
+        sessions = _count_open_sessions(recent, expiring, start=minute[0].start, end=rise.end)
         expired = _count(minute)
-        sessions = max(reading.metrics.global_sessions or 0 for reading in readings)
-        if expired >= max(MIN_EXPIRIES, EXPIRY_SHARE * sessions):
-            return Signal(SignalLevel.HIGH, f"{expired:,} in {_format_span(minute)}, with up to {sessions:,} open")
+        total = sum(counts)
+        if total >= max(MIN_EXPIRIES, EXPIRY_SHARE * sessions) and expired >= NAMED_SHARE * max(counts):
+            others = f" and {total - expired:,} on other members" if total > expired else ""
+            return Signal(
+                SignalLevel.HIGH, f"{expired:,} in {_format_span(minute)}{others}, with up to {sessions:,} open"
+            )
 
     minute = _list_last_minute(steps, steps[-1].end)
     return Signal(SignalLevel.NORMAL, f"{format_count(_count(minute), 'session')} expired in {_format_span(minute)}")
+
+
+def _count_open_sessions(own: RecentReadings, servers: Sequence[RecentReadings], *, start: float, end: float) -> int:
+    """Return the most sessions that the ensemble had in this period. Each member counts only its own local ones."""
+    sessions = max(reading.metrics.global_sessions or 0 for reading in own.list_covering(start, end))
+    for server in servers:
+        sessions += max(reading.metrics.local_sessions or 0 for reading in server.list_covering(start, end))
+    return sessions
 
 
 def _assess_mismatches(recent: RecentReadings, leader: RecentReadings, now: float) -> Signal | None:

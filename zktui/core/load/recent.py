@@ -55,6 +55,12 @@ class RecentReadings:
         """Return the last reading, unless the next is overdue."""
         return self.readings[-1] if self.readings and now - self.readings[-1].at <= MAX_STEP else None
 
+    def list_covering(self, start: float, end: float) -> list[Reading]:
+        """Return the readings of a period, with the nearest on each side unless one falls on its edge."""
+        first = max((reading.at for reading in self.readings if reading.at <= start), default=start)
+        last = min((reading.at for reading in self.readings if reading.at >= end), default=end)
+        return [reading for reading in self.readings if first <= reading.at <= last]
+
     def list_steps(self, get_counter: Callable[[ServerMetrics], Timing | int | None]) -> list[Step]:
         """Return the changes of a counter since it last fell, as it does at `srst`."""
         values: list[tuple[float, Timing]] = []

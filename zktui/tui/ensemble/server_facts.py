@@ -51,7 +51,9 @@ def _iter_count_rows(member: Member, load: MemberLoad, metrics: ServerMetrics) -
     sessions: list[str] = []
     if load.connections is not None:
         sessions.append(f"{load.connections:,} connected here")
-    if metrics.global_sessions is not None:
+    if metrics.local_sessions:
+        sessions.append(f"{metrics.local_sessions:,} local to this member; {metrics.global_sessions or 0:,} global")
+    elif metrics.global_sessions is not None:
         sessions.append(f"{metrics.global_sessions:,} in the ensemble, including zktui's")
     if sessions:
         yield build_field("sessions", "; ".join(sessions))
