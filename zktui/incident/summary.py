@@ -8,6 +8,7 @@ from itertools import groupby
 from zktui.core.cache.view import EnsembleView
 from zktui.core.diagnosis.problem import Problem, Severity
 from zktui.core.diagnosis.repetitions import drop_repetitions
+from zktui.core.health.unmeasured import find_counter_gap
 from zktui.core.zookeeper.log_quote import iter_quote_blocks
 from zktui.incident.collect import IncidentEvidence
 from zktui.incident.findings import Elections, Findings, summarize_timeline
@@ -44,10 +45,17 @@ def build_summary_document(
         rows.append(("Elections", _describe_elections(evidence, findings.elections)))
         rows.append(("Quorum", _describe_quorum(findings, evidence, format_time)))
         rows += (("", text) for text in _iter_start_notes(findings.losses, view))
+    rows += (("Note", note) for note in list_measurement_notes(view))
 
     headline = build_headline(view, evidence, findings, current)
     fields = Fields(tuple(rows)) if rows else None
     return (build_section("", Paragraph(headline), fields),)
+
+
+def list_measurement_notes(view: EnsembleView) -> list[str]:
+    """Return sentences on what the summary cannot say about the present."""
+    gap = find_counter_gap(view.members)
+    return [] if gap is None else [f"{gap.describe()}."]
 
 
 def _iter_problem_rows(findings: Findings, format_time: TimeFormatter) -> Iterator[tuple[str, Text]]:

@@ -7,6 +7,7 @@ import math
 import shutil
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
@@ -15,14 +16,16 @@ from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.cli.handlers.status_json import build_problem_document
-from zktui.core.cache.view import EnsembleView
+from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.diagnosis.problem import Problem
 from zktui.core.logs.parser import parse_log_line
 from zktui.core.zookeeper.log_quote import LogQuote
+from zktui.core.zookeeper.metrics import CounterAccess
+from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.incident.collect import IncidentEvidence, collect_evidence
 from zktui.incident.entries.build import is_shortened, list_entries
 from zktui.incident.model import EventKind, IncidentEvent
-from zktui.incident.summary import build_summary_document
+from zktui.incident.summary import build_summary_document, list_measurement_notes
 from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
 from zktui.monitoring.current_problems import measure_problems
 from zktui.readers.waits import wait_for_polls
@@ -75,7 +78,7 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
         polled_view.cancel()
     # This comes last, because reading long logs delays the polls.
     problems = await measure_problems(session, view.key)
-    view = session.store.get_view().get_ensemble(view.key) or view
+    view = await _wait_for_counter_access(session, view)
 
     if request.output == "json":
         echo_json(_encode_incident(view, evidence, problems, since=since, until=until), indent=2)
@@ -91,6 +94,18 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
 
 async def _wait_for_polled_view(session: Session, view: EnsembleView) -> EnsembleView:
     await wait_for_polls(session.store, view.key)
+    return session.store.get_view().get_ensemble(view.key) or view
+
+
+async def _wait_for_counter_access(session: Session, view: EnsembleView) -> EnsembleView:
+    """Wait for the poll that tells whether the measurement could read the counters, unless that is known."""
+
+    def is_known(cluster: ClusterView) -> bool:
+        reports = (member.report for member in (cluster.get_ensemble(view.key) or view).members)
+        return not any(report.has_serving_role and report.counter_access is CounterAccess.UNKNOWN for report in reports)
+
+    with suppress(TimeoutError):
+        await session.store.wait_for(is_known, EVIDENCE_MAX_AGE)
     return session.store.get_view().get_ensemble(view.key) or view
 
 
@@ -172,7 +187,7 @@ def _encode_incident(
         "problems": [build_problem_document(problem) for problem in problems],
         "events": [_encode_event(event) for event in evidence.timeline],
         "missing": [*evidence.missing],
-        "notes": [*evidence.notes],
+        "notes": [*evidence.notes, *list_measurement_notes(view)],
         "quotes": [_encode_quote(member.name, member.quote) for member in evidence.members if member.quote is not None],
     }
 

@@ -21,6 +21,7 @@ from zktui.core.diagnosis.diagnose import Diagnosis
 from zktui.core.diagnosis.problem import Problem, SubjectKind
 from zktui.core.diagnosis.repetitions import drop_repetitions
 from zktui.core.diagnosis.rules.quorum_loss import QUORUM_CODES
+from zktui.core.health.unmeasured import find_counter_gap
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.readers.waits import wait_for_fresh_view
@@ -65,6 +66,8 @@ def describe_cluster(view: ClusterView, diagnosis: Diagnosis) -> Iterator[str]:
             yield _describe_member(member, view.at)
         for budget in ensemble_view.budgets:
             yield f"PDB {budget.namespace}/{budget.name} allows {budget.describe_allowed()}."
+        if (gap := find_counter_gap(ensemble_view.members)) is not None:
+            yield f"{gap.describe(name)}."
 
     cordoned = ", ".join(node.name for node in view.nodes if node.unschedulable) or "none"
     yield f"Cordoned nodes: {cordoned}."

@@ -12,6 +12,7 @@ from zktui.core.diagnosis.document import iter_detail_blocks, iter_problem_block
 from zktui.core.diagnosis.problem import Problem
 from zktui.core.diagnosis.rules.quorum_loss import QUORUM_CODES
 from zktui.core.discovery import remote_voters
+from zktui.core.health.unmeasured import find_counter_gap
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import DisruptionBudget
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -45,6 +46,8 @@ def _format_ensemble(view: EnsembleView, cluster_view: ClusterView, problems: Se
         lines.append("? PDB unknown")
     if find_list_failure(cluster_view, SourceKind.NODES) is not None:
         lines.append("? Cordoned nodes unknown: cannot list nodes")
+    if (gap := find_counter_gap(view.members)) is not None:
+        lines.append(f"{sanitize(gap.describe())}.")
     return "\n".join(lines)
 
 

@@ -59,6 +59,7 @@ _TLS_ENABLE_VARIABLE = "ZOO_TLS_CLIENT_ENABLE"
 """Bitnami's ZOO_TLS_PORT_NUMBER has no effect unless this variable is enabled."""
 _FALSE_VALUES = frozenset({"no", "false", "0", "off"})
 _WORD_PATTERN = re.compile(r"[a-z]+")
+_ADMIN_PORT_PATTERN = re.compile(r"((http|tcp|zk)-)?admin(-?(server|http|port))?")
 _CLIENT_PORT_WORDS = frozenset({"client", "clients", "clientport", "zookeeper", "zk", "zkclient"})
 _TLS_PORT_WORDS = frozenset({"tls", "ssl", "secure", "clienttls", "clientssl", "clientstls", "secureclient"})
 _NON_CLIENT_PORT_WORDS = frozenset(
@@ -81,7 +82,8 @@ def infer_listen_ports(container: Container) -> ListenPorts:
     """Return the ports from a container's command, environment and declared ports. The client port defaults to 2181."""
     env = dict(container.env)
     text = "\n".join((*container.command, *env.values()))
-    configured = _build_listen_ports(_collect_settings(env, text), text)
+    settings = {**_find_named_admin_port(container), **_collect_settings(env, text)}
+    configured = _build_listen_ports(settings, text)
 
     for profile in OPERATORS:
         script, local_port = profile.local_port
@@ -122,6 +124,14 @@ def _collect_settings(env: dict[str, str], text: str) -> dict[str, str]:
 
     settings.update(_iter_settings(text))
     return settings
+
+
+def _find_named_admin_port(container: Container) -> dict[str, str]:
+    """Return the setting that a declared port's name suggests, unless the default port is declared too."""
+    numbers = [number for name, number in container.ports if _ADMIN_PORT_PATTERN.fullmatch(name)]
+    if not numbers or any(number == DEFAULT_ADMIN_PORT for _, number in container.ports):
+        return {}
+    return {"admin.serverPort": str(numbers[0])}
 
 
 def _find_named_client_ports(container: Container, text: str) -> tuple[list[int], list[int]]:

@@ -10,6 +10,7 @@ from msgspec import Struct
 from zktui.core.health.access import ClientAccess
 from zktui.core.health.history import RecentHistory
 from zktui.core.health.investigation import Investigation
+from zktui.core.health.unmeasured import CounterGap
 from zktui.core.kube.events import ObservedEvent
 from zktui.core.zookeeper.data_comparison import DataComparison
 
@@ -72,6 +73,8 @@ class Health(Struct, frozen=True, kw_only=True):
     clients_at_limit: Mapping[str, tuple[ClientAtLimit, ...]] = {}
     """Looked up only for members that refuse connections."""
     data: DataComparison | None = None
+    gap: CounterGap | None = None
+    """What a measurement for a command or a review had to leave out."""
     access: ClientAccess = ClientAccess()
     history: RecentHistory = RecentHistory()
     investigation: Investigation = Investigation()

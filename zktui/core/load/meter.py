@@ -11,7 +11,7 @@ from typing import NamedTuple
 from zktui.core.interfaces import NoResponse, Rejection, Reply
 from zktui.core.load.model import MemberLoad
 from zktui.core.load.recent import RecentPolls, RecentReadings
-from zktui.core.zookeeper.metrics import PollTime, ServerMetrics, WorkCounters
+from zktui.core.zookeeper.metrics import CounterAccess, PollTime, ServerMetrics, WorkCounters, predates_counters
 from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
 
 RATE_SECONDS = 4.5
@@ -28,7 +28,6 @@ STALL_SECONDS = 1.5
 OLD_VERSION_ADVICE = "Needs ZooKeeper 3.6 or later."
 NO_PROVIDER_ADVICE = "Enable the default metrics provider."
 
-_OLD_VERSIONS = ("3.3.", "3.4.", "3.5.")
 _PROBE_RATE = 2.0
 """The four-letter words per second that probes and monitors may send to an idle member."""
 _PING_RATE = 0.35
@@ -77,6 +76,7 @@ class MemberMeter:
         self._reading: _Reading | None = None
         self._interval: Interval | None = None
         self._has_had_counters = False
+        self._access = CounterAccess.UNKNOWN
         self._reset_at = -math.inf
         self._busy_until = -math.inf
         self._sessions_before = 0
@@ -127,10 +127,17 @@ class MemberMeter:
 
         if not report.has_ambiguous_connections:
             self.connections = report.connections
-        if report.version.startswith(_OLD_VERSIONS):
+        if predates_counters(report.version):
             self.missing_source = OLD_VERSION_ADVICE
+        self._track_access(report.counter_access)
         if self._has_new_work():
             self._busy_until = poll.at + BUSY_SECONDS
+
+    def _track_access(self, access: CounterAccess) -> None:
+        """Have the counters read again if the AdminServer's port has been found since they were refused."""
+        if self._access.is_missing and not access.is_missing:
+            self.can_report_metrics = True
+        self._access = access
 
     def add_counters(self, reply: Reply[ServerMetrics], now: float) -> None:
         """Take a reply to `mntr` or `monitor` that has just arrived."""

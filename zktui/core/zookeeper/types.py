@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import OwnerReference, Pod, PodKey, StatefulSet
 from zktui.core.kube.owners import owns_pod
-from zktui.core.zookeeper.metrics import PollTime, RequestCount, ServerMetrics
+from zktui.core.zookeeper.metrics import CounterAccess, PollTime, RequestCount, ServerMetrics
 from zktui.core.zookeeper.server_address import host_matches_pod
 from zktui.core.zookeeper.timing import (
     DEFAULT_INIT_LIMIT,
@@ -136,6 +136,7 @@ class MemberReport(Struct, frozen=True):
     """The seconds for which the poll waited in vain before this request: for the AdminServer, or in a shared tunnel."""
     previous_poll: PollTime | None = None
     """The poll before this one. The next poll follows a late reply at once, so no view may have shown that reply."""
+    counter_access: CounterAccess = CounterAccess.UNKNOWN
 
     @property
     def has_serving_role(self) -> bool:

@@ -21,7 +21,7 @@ from zktui.maintenance.gates.replacement import (
     find_config_map_warning,
     list_admissions,
 )
-from zktui.maintenance.gates.unchecked import find_timeout_warning, find_unchecked_note
+from zktui.maintenance.gates.unchecked import find_timeout_warning, find_unchecked_note, find_unmeasured_note
 from zktui.maintenance.gates.unready_address import UNREADY_ADDRESS_CODE, find_address_stop, judge_addresses
 from zktui.maintenance.model.errors import UnacknowledgedFindingError
 from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus, format_acknowledgment
@@ -71,6 +71,7 @@ def check_restart_facts(
     codes = {stop.code for stop in stops}
     needed = _list_needed(snapshot, ensemble, up, restart)
     unmounted = [dependency for dependency in needed if dependency in facts.failed_mounts]
+    health = facts.health.get(ensemble.key, UNMEASURED)
     others = (
         None if DISK_SPACE_CODE in codes else find_disk_warning(snapshot, ensemble),
         None if PEER_CONNECTIONS_CODE in codes else find_link_warning(snapshot, ensemble),
@@ -79,9 +80,10 @@ def check_restart_facts(
         find_config_map_warning(ensemble, facts, pods, restart),
         find_timeout_warning(snapshot, ensemble),
         find_unchecked_note(snapshot, ensemble, needed, admissions, judge_addresses(snapshot, ensemble, up, restart)),
+        find_unmeasured_note(ensemble, health.gap),
     )
     own_stops = (replace(_to_acknowledge(stop, acknowledged), ensemble=ensemble.key) for stop in stops)
-    health_warnings = list_health_warnings(snapshot, ensemble, facts.health.get(ensemble.key, UNMEASURED), up)
+    health_warnings = list_health_warnings(snapshot, ensemble, health, up)
     return (*facts.findings, *own_stops, *health_warnings, *filter(None, others))
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from zktui.core.health.unmeasured import CounterGap
 from zktui.core.inspection.member_storage import NO_EXEC_REASON
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.peer_paths import PathStatus
@@ -17,6 +18,7 @@ from zktui.maintenance.snapshot.paths import list_paths
 from zktui.util.text import group_names, join_names
 
 UNINSPECTED_CODE = "storage-unchecked"
+UNMEASURED_CODE = "not-measured"
 _TIMEOUT_PATTERN = re.compile(r"timed out|i/o timeout|gateway time-?out|deadline exceeded|no response", re.IGNORECASE)
 """Matches zktui's own timeouts, and those of the API server on its way to the kubelet."""
 
@@ -29,6 +31,13 @@ def find_timeout_warning(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Findi
     text = f"Not checked in time for {ensemble.namespace}/{ensemble.name}: {tests}"
     remedy = "Review again. If it repeats, look for a hung volume or an overloaded node"
     return Finding(FindingLevel.WARN, text, remedy, UNINSPECTED_CODE)
+
+
+def find_unmeasured_note(ensemble: Ensemble, gap: CounterGap | None) -> Finding | None:
+    """Return the note on the signals that could not be measured, so that their silence does not pass for health."""
+    if gap is None:
+        return None
+    return Finding(FindingLevel.INFO, gap.describe(f"{ensemble.namespace}/{ensemble.name}"), code=UNMEASURED_CODE)
 
 
 def find_unchecked_note(

@@ -8,7 +8,8 @@ import random
 from zktui.core.cache.view import EnsembleView
 from zktui.core.health.model import UNMEASURED, ClientAtLimit, Health, SignalLevel
 from zktui.core.health.signals import assess_members
-from zktui.core.interfaces import Clock, MemberClient
+from zktui.core.health.unmeasured import find_counter_gap
+from zktui.core.interfaces import Clock, MemberClient, Rejection
 from zktui.core.load.history import LoadHistory
 from zktui.core.load.meter import MemberMeter
 from zktui.core.zookeeper.quorum import assemble_members, evaluate_quorum
@@ -69,7 +70,8 @@ class _Measurement:
 
     def _assess(self) -> Health:
         members = assess_members(self._history, self._clock.now())
-        return Health(members=members, clients_at_limit=self._clients_at_limit)
+        gap = find_counter_gap(self._history.ensemble.members)
+        return Health(members=members, clients_at_limit=self._clients_at_limit, gap=gap)
 
     async def _take_readings(self) -> None:
         await self._read_counters()
@@ -114,16 +116,21 @@ class _Measurement:
         async def read(member: Member, meter: MemberMeter) -> None:
             reply = await self._client.read_counters(self._view.ensemble, member.pod, READING_INTERVAL)
             meter.add_counters(reply, self._clock.now())
+            if isinstance(reply, Rejection) and not member.report.counter_access.is_missing:
+                await self._poll(member)  # Its report says what is missing, and the measurement may end now.
 
         serving = self._history.list_serving()
         await asyncio.gather(*(read(member, meter) for member, meter in serving if meter.can_report_metrics))
 
     async def _keep_polling(self, member: Member) -> None:
         while True:
-            report = await self._client.poll(self._view.ensemble, member.pod, POLL_TIMEOUT, detail=False)
-            self._first_reports.setdefault(member.pod.uid, report)
-            self._add_report(report)
+            await self._poll(member)
             await self._clock.sleep(POLL_INTERVAL * random.uniform(0.5, 1.5))  # noqa: S311 - no secret
+
+    async def _poll(self, member: Member) -> None:
+        report = await self._client.poll(self._view.ensemble, member.pod, POLL_TIMEOUT, detail=False)
+        self._first_reports.setdefault(member.pod.uid, report)
+        self._add_report(report)
 
     def _add_report(self, report: MemberReport) -> None:
         view = self._history.ensemble

@@ -10,6 +10,7 @@ from textual.app import ComposeResult
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.diagnosis.exits import judge_exit
+from zktui.core.health.unmeasured import CounterGap, find_counter_gap
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.events import ObservedEvent
 from zktui.core.kube.finalizers import format_finalizer_hint
@@ -26,7 +27,7 @@ from zktui.tui.ensemble.load_format import (
     format_rate,
 )
 from zktui.tui.ensemble.pdb import build_tolerance_span, find_budget_problem
-from zktui.tui.support.text import Span
+from zktui.tui.support.text import Span, measure_width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.pane import GridPane
@@ -48,6 +49,8 @@ ROLE_MARKS = {
 PANE_KEY = Span("1 ", Tone.KEY)
 RECENT_EXIT_SECONDS = 3600.0
 NO_MEMBERS_MESSAGE = "This ensemble has no pods."
+_TITLE_MARGIN = 6
+"""The cells of the top border that a title cannot use."""
 
 
 def build_role_span(member: Member, now: float) -> Span:
@@ -246,6 +249,19 @@ def _iter_server_details(member: Member, view: ClusterView, load: MemberLoad) ->
         yield _build_detail(member.pod.ip, Tone.DIM, drop_priority=4)
 
 
+def _build_gap_span(gap: CounterGap, width: int) -> Span:
+    """Build the longest form of the note on what is not measured that fits, or else the shortest."""
+    full, brief = gap.requirement
+    forms = (
+        f" · {gap.describe()}",
+        f" · Not measured{gap.scope}: fsync, latency, sessions (needs {full})",
+        f" · Not measured{gap.scope}: fsync, latency (needs {full})",
+        f" · fsync not measured{gap.scope} (needs {full})",
+        f" · fsync not measured{gap.scope} (needs {brief})",
+    )
+    return Span(next((text for text in forms if measure_width(text) <= width), forms[-1]), Tone.DIM)
+
+
 class EnsemblePane(GridPane):
     """Shows the members by ordinal, the details of the member at the cursor, and the ensemble's load."""
 
@@ -342,6 +358,9 @@ class EnsemblePane(GridPane):
         any_serving = any(member.role.is_serving for member in self._ensemble.members)
         if any_serving and self._ensemble.config is None and self._ensemble.config_error:
             spans.append(Span(f" · cannot read configuration: {self._ensemble.config_error}", Tone.WAITING))
+        if (gap := find_counter_gap(self._ensemble.members)) is not None:
+            used = _TITLE_MARGIN + sum(measure_width(span.text) for span in spans)
+            spans.append(_build_gap_span(gap, self.outer_size.width - used))
         self.set_title_spans(*spans)
 
     def _update_detail(self) -> None:

@@ -135,7 +135,7 @@ class MemberPoller:
             endpoint.foreign_reason = f"port {port} is not a ZooKeeper server: {format_excerpt(text, 60)}"
             return PollOutcome(MemberReport(pod, sent_at, error=endpoint.foreign_reason, source="srvr"), reached=True)
 
-        report = self._build_detailed_report(port, pod, sent_at, timeout=reply_timeout, text=text, detail=detail)
+        report = self._build_detailed_report(endpoint, pod, sent_at, timeout=reply_timeout, text=text, detail=detail)
         is_looking = report.mode is ServerMode.LOOKING
         if report.zxid is not None:
             endpoint.record_serving()
@@ -173,7 +173,7 @@ class MemberPoller:
 
     def read_metrics(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberDetail:
         """Return the metrics from `mntr`, or else from the AdminServer. Before 3.6, neither counts expiries."""
-        if endpoint.takes_words and (mntr := self._query_mntr(endpoint.port, pod, timeout)) is not None:
+        if endpoint.takes_words and (mntr := self._query_mntr(endpoint, pod, timeout)) is not None:
             return mntr.detail
         if not endpoint.may_have_admin_server:
             return MemberDetail()
@@ -323,8 +323,9 @@ class MemberPoller:
         return PollOutcome(report, reached=reached, failure=failure)
 
     def _build_detailed_report(
-        self, port: int, pod: PodKey, sent_at: float, timeout: float, text: str, detail: bool
+        self, endpoint: Endpoint, pod: PodKey, sent_at: float, timeout: float, text: str, detail: bool
     ) -> MemberReport:
+        port = endpoint.port
         status = parse_srvr(text)
         report = self._build_report(pod, sent_at, status, "srvr")
         srvr_disabled = bool(disabled_reason(text))
@@ -337,7 +338,7 @@ class MemberPoller:
 
         repeat = srvr_disabled or self._pool.get_dial_time(pod, port) < _SLOW_DIAL_SECONDS  # The report is aging.
         time_left = sent_at + timeout - self._clock.now()
-        mntr = self._query_mntr(port, pod, time_left, repeat=repeat)
+        mntr = self._query_mntr(endpoint, pod, time_left, repeat=repeat)
         if mntr is None:
             return report
         report = replace(report, detail=replace(mntr.detail, at=sent_at))
@@ -370,16 +371,19 @@ class MemberPoller:
             requests=requests,
         )
 
-    def _query_mntr(self, port: int, pod: PodKey, timeout: float, *, repeat: bool = True) -> MntrReply | None:
+    def _query_mntr(self, endpoint: Endpoint, pod: PodKey, timeout: float, *, repeat: bool = True) -> MntrReply | None:
         now = self._clock.now()
         if self._mntr_disabled_until.get(pod.uid, 0.0) > now or timeout <= 0:
             return None
         try:
-            text = send_word(self._pool, pod, port, "mntr", timeout, is_enough=has_all_mntr_keys, repeat=repeat)
+            text = send_word(
+                self._pool, pod, endpoint.port, "mntr", timeout, is_enough=has_all_mntr_keys, repeat=repeat
+            )
         except (NoReplyError, OSError):
             return None  # `srvr` has replied, so the report is valid without `mntr`.
         if disabled_reason(text):
             self._mark_mntr_disabled(pod.uid, now)
+            endpoint.disabled_words.add("mntr")
             return None
         return parse_mntr(text)
 

@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from zktui.clients.zookeeper.admin.parsers import ConfigParseError, parse_config, with_own_host
 from zktui.clients.zookeeper.admin.server_id import UNKNOWN_IDENTITY, ServerIdentity
-from zktui.clients.zookeeper.connection.endpoints import ServerStart, get_server_start
+from zktui.clients.zookeeper.connection.endpoints import EndpointCache, ServerStart, get_server_start
 from zktui.core.discovery.client_ports import ListenPorts, parse_listen_ports
 from zktui.core.interfaces import ExecResult, NoResponse, PodExecutor, Reply, Success, failure_reason
 from zktui.core.kube.objects import Pod
@@ -88,6 +88,11 @@ class _Server(Struct, frozen=True):
     dynamic: Reply[str]
     myid: _File
 
+    @property
+    def ports(self) -> ListenPorts | None:
+        content = self.config.content
+        return parse_listen_ports(content.value, self.process.command) if isinstance(content, Success) else None
+
 
 class _SharedExec(Struct, frozen=True):
     task: asyncio.Task[_Server | str]
@@ -97,8 +102,10 @@ class _SharedExec(Struct, frozen=True):
 class ZooCfgReader:
     """Reads zoo.cfg in a container, without its secrets. Requires the `pods/exec` permission."""
 
-    def __init__(self, executor: PodExecutor) -> None:
+    def __init__(self, executor: PodExecutor, endpoints: EndpointCache | None = None) -> None:
+        """The `endpoints` learn the AdminServer's port from every read, because no four-letter word reports it."""
         self._executor = executor
+        self._endpoints = endpoints or EndpointCache()
         self._execs: dict[ServerStart, _SharedExec] = {}
 
     async def read_membership(
@@ -138,9 +145,7 @@ class ZooCfgReader:
     async def read_ports(self, ensemble: Ensemble, pod: Pod) -> ListenPorts | None:
         """Return the server's ports according to zoo.cfg and the JVM options, or None if they cannot be read."""
         server = await self._read(ensemble, pod)
-        if isinstance(server, str) or not isinstance(content := server.config.content, Success):
-            return None
-        return parse_listen_ports(content.value, server.process.command)
+        return None if isinstance(server, str) else server.ports
 
     async def read_config_file(self, ensemble: Ensemble, pod: Pod) -> str:
         """Return the zoo.cfg that the server was started with, or "" if it cannot be read or has changed since."""
@@ -154,6 +159,12 @@ class ZooCfgReader:
         """Return the server process whose command line names a zoo.cfg, or an error message."""
         server = await self._read(ensemble, pod)
         return server if isinstance(server, str) else server.process
+
+    async def wait_for_read(self, ensemble: Ensemble, pod: Pod) -> None:
+        """Wait for an exec that is in flight. This never starts one."""
+        shared = self._execs.get(get_server_start(ensemble, pod))
+        if shared is not None and not shared.task.done():
+            await asyncio.wait((shared.task,))
 
     async def _read(self, ensemble: Ensemble, pod: Pod) -> _Server | str:
         """Share an exec that is in flight or has just succeeded, or else start one."""
@@ -171,6 +182,13 @@ class ZooCfgReader:
         return await asyncio.shield(self._execs[start].task)
 
     async def _run(self, ensemble: Ensemble, pod: Pod) -> _Server | str:
+        endpoint = self._endpoints.get(ensemble, pod)  # The container may restart during the exec.
+        server = await self._inspect(ensemble, pod)
+        ports = None if isinstance(server, str) else server.ports
+        endpoint.record_zoo_cfg(ports.admin if ports is not None else None)
+        return server
+
+    async def _inspect(self, ensemble: Ensemble, pod: Pod) -> _Server | str:
         replies = await run_steps(
             self._executor, pod.key, ensemble.container, _STEPS, timeout=EXEC_TIMEOUT, setup=_SETUP_SCRIPT
         )

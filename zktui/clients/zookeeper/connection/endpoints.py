@@ -14,10 +14,12 @@ from dataclasses import dataclass, field
 from msgspec import Struct
 
 from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT, ListenPorts, infer_listen_ports
-from zktui.core.interfaces import Dialer, DialError
+from zktui.core.interfaces import Dialer, DialError, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod, PodKey
+from zktui.core.zookeeper.metrics import CounterAccess, ServerMetrics
 from zktui.core.zookeeper.processes import Process
-from zktui.core.zookeeper.types import Ensemble, EnsembleKey
+from zktui.core.zookeeper.types import Ensemble, EnsembleKey, MemberReport
+from zktui.util.structs import replace
 
 _ADMIN_STARTUP_GRACE = 1.0
 """Seconds within which the AdminServer starts if it is enabled. The client port opens a moment earlier."""
@@ -98,6 +100,9 @@ class Endpoint:
     _admin_missed_at: float | None = None
     _given_up_admin_port: int | None = None
     _has_served: bool = False
+    _has_tried_zoo_cfg: bool = False
+    _last_access: CounterAccess = CounterAccess.UNKNOWN
+    """What the last conclusive read of the counters showed."""
 
     @property
     def takes_words(self) -> bool:
@@ -113,6 +118,36 @@ class Endpoint:
     def has_missed_admin_server(self) -> bool:
         """Whether the AdminServer has never replied, and its port was found closed or used by another program."""
         return self._admin_missed_at is not None and not self.admin_responded
+
+    @property
+    def counter_access(self) -> CounterAccess:
+        """Whether the counters can be read. Requests for other data often show that before they are asked for."""
+        if self._last_access in (CounterAccess.READABLE, CounterAccess.NO_PROVIDER):
+            return self._last_access
+        if self.admin_responded:
+            return CounterAccess.READABLE
+
+        lacks_mntr = not self.takes_words or "mntr" in self.disabled_words
+        lacks_admin_server = not self.may_have_admin_server or self.has_missed_admin_server
+        if lacks_mntr and lacks_admin_server and self._has_tried_zoo_cfg:
+            return self._missing_access
+        return self._last_access
+
+    @property
+    def _missing_access(self) -> CounterAccess:
+        return CounterAccess.NO_MNTR if self.takes_words else CounterAccess.NO_ADMIN_SERVER
+
+    def record_counters(self, reply: Reply[ServerMetrics]) -> None:
+        if isinstance(reply, Rejection):
+            self._last_access = self._missing_access
+        elif isinstance(reply, Success):
+            is_empty = reply.value == ServerMetrics()
+            self._last_access = CounterAccess.NO_PROVIDER if is_empty else CounterAccess.READABLE
+
+    def annotate(self, report: MemberReport) -> MemberReport:
+        """Return the report with what is now known about the server's counters."""
+        access = self.counter_access
+        return report if access is report.counter_access else replace(report, counter_access=access)
 
     def is_starting(self, timestamp: float) -> bool:
         """Whether a start explains the port's silence better than TLS does. A plaintext port logs a TLS hello."""
@@ -145,12 +180,30 @@ class Endpoint:
             return False
 
         self.port = port
-        self.admin_port = ports.admin
+        self._move_admin_server(ports.admin)
+        self.admin_port = ports.admin  # Also if it had been given up.
         self.tls_only = tls_only
         self.needs_client_cert = False
         self.tls_failures = 0
         self.tls_due = 0.0
         return True
+
+    def record_zoo_cfg(self, admin_port: int | None) -> None:
+        """Take the AdminServer's port from a zoo.cfg that was read for any purpose, or None if that failed.
+
+        A file that names no port leaves the manifest's in place, and a port that has replied outranks the file.
+        """
+        self._has_tried_zoo_cfg = True
+        if admin_port not in (None, DEFAULT_ADMIN_PORT) and not self.admin_responded:
+            self._move_admin_server(admin_port)
+
+    def _move_admin_server(self, port: int | None) -> None:
+        """Use this port, and forget that the AdminServer was missed on another."""
+        if port != (self.admin_port or self._given_up_admin_port):
+            self._admin_missed_at = None
+            self._given_up_admin_port = None
+            self._last_access = CounterAccess.UNKNOWN
+            self.admin_port = port
 
     def record_serving(self) -> None:
         """Record that the server serves, and forget that its AdminServer was missed during the start.

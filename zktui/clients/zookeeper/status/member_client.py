@@ -169,7 +169,7 @@ class PodMemberClient:
         """When a member was last unreachable or not serving, by namespace. It may be the leader of any owner group."""
 
         self._executor = executor
-        self._zoo_cfg = ZooCfgReader(executor) if executor is not None else None
+        self._zoo_cfg = ZooCfgReader(executor, self._endpoints) if executor is not None else None
         self.limits = LimitLookup(self.limiter, self._endpoints, clock, self._zoo_cfg)
         self.resumer = PodSessionResumer(self.session_dialer, ServingPods(self.limits, get_view).list)
         self._leader_check = LeaderLivenessCheck(SessionDialer(self._dialer, self._endpoints), clock, self.resumer)
@@ -249,7 +249,8 @@ class PodMemberClient:
             self.limits.track(ensemble, pod).polled_at = time.monotonic()
             if (cached_report := await self._role_poller.confirm(pod.key)) is not None:
                 leader = self._leaders.setdefault(ensemble.key, _LeaderEvidence())
-                return await self._add_leader_evidence(ensemble, pod, PollOutcome(cached_report, reached=True), leader)
+                outcome = PollOutcome(self._endpoints.get(ensemble, pod).annotate(cached_report), reached=True)
+                return await self._add_leader_evidence(ensemble, pod, outcome, leader)
             if (elapsed := self._clock.now() - started_at) >= MIN_REPLY_TIMEOUT:
                 admin_wait = elapsed
                 timeout = timeout or round(DEFAULT_TIMEOUT - elapsed, 1)  # Detect a hang as early as a direct poll.
@@ -355,7 +356,11 @@ class PodMemberClient:
         if is_role_hidden and self._logged_roles is not None:
             logged_role = await self._logged_roles.describe_role(pod.key, ensemble.container)
             outcome = outcome._replace(report=replace(outcome.report, error=f"{outcome.report.error}; {logged_role}"))
-        outcome = outcome._replace(report=self._exclude_own_connections(endpoint, outcome.report))
+
+        report = self._exclude_own_connections(endpoint, outcome.report)
+        if report.detail is not None and report.detail.metrics is not None:
+            endpoint.record_counters(Success(report.detail.metrics, report.at))
+        outcome = outcome._replace(report=endpoint.annotate(report))
         return await self._add_leader_evidence(ensemble, pod, outcome, leader)
 
     async def _poll_any_route(
@@ -422,8 +427,9 @@ class PodMemberClient:
         if self._zoo_cfg is None or endpoint.foreign_reason or now < endpoint.ports_read_due:
             return False
         endpoint.ports_read_due = now + _PORTS_RETRY_INTERVAL
+        admin_port = endpoint.admin_port
         ports = await self._zoo_cfg.read_ports(ensemble, pod)
-        return ports is not None and endpoint.update_ports(ports)
+        return ports is not None and (endpoint.update_ports(ports) or endpoint.admin_port != admin_port)
 
     async def _add_leader_evidence(
         self, ensemble: Ensemble, pod: Pod, outcome: PollOutcome, leader: _LeaderEvidence
@@ -597,7 +603,15 @@ class PodMemberClient:
         return self.limits.track(ensemble, pod).limit.value
 
     async def read_counters(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[ServerMetrics]:
-        return await self._read_load(METRICS, ensemble, pod, timeout)
+        endpoint = self._endpoints.get(ensemble, pod)
+        admin_port = endpoint.admin_port
+        reply = await self._read_load(METRICS, ensemble, pod, timeout)
+        if isinstance(reply, Rejection) and self._zoo_cfg is not None:
+            await self._zoo_cfg.wait_for_read(ensemble, pod)  # The file may name another port for the AdminServer.
+            if endpoint.admin_port not in (None, admin_port):
+                reply = await self._read_load(METRICS, ensemble, pod, timeout)
+        endpoint.record_counters(reply)
+        return reply
 
     async def read_connections(
         self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0

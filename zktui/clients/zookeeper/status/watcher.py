@@ -344,14 +344,17 @@ class MemberWatcher:
     async def _annotate_limits(
         self, state: _WatchState, ensemble: Ensemble, pods: Sequence[Pod], limits: LimitLookup
     ) -> None:
-        """Look up the limits of the members that are up, and add a low one to the reports that were already sent."""
+        """Look up the limits of the members that are up, and complete the reports that were already sent.
+
+        They get a low limit, and what the lookups have shown about the counters.
+        """
         members = [(pod, state.members[pod.uid]) for pod in pods if pod.uid in state.members]
         up = [pod for pod, member in members if member.may_be_up]
         await limits.look_up(ensemble, up, _LIMIT_WAIT)
         for pod, member in members:
             if member.report is None:
                 continue
-            annotated = limits.annotate(member.report)
+            annotated = limits.endpoints.get(ensemble, pod).annotate(limits.annotate(member.report))
             if annotated is not member.report:
                 member.report = annotated
                 state.queue_report(ensemble, pod, annotated)

@@ -13,6 +13,7 @@ from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.problem import Problem, Severity, SubjectKind
 from zktui.core.diagnosis.rules import clients, data
 from zktui.core.health.model import MemberHealth, Signal, SignalLevel
+from zktui.core.health.unmeasured import CounterGap
 from zktui.core.zookeeper.data_comparison import DataVerdict
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult
@@ -31,6 +32,7 @@ class _SignalCheck(Struct, frozen=True, kw_only=True):
     get_signal: Callable[[MemberHealth], Signal | None]
     requirement: str
     """What measuring the signal needs."""
+    needs_counters: bool = True
 
 
 SIGNAL_CHECKS = (
@@ -73,6 +75,7 @@ SIGNAL_CHECKS = (
         problem_code=clients.MEMBER_PAUSES,
         get_signal=lambda health: health.pauses,
         requirement="a busy ensemble of several members",
+        needs_counters=False,
     ),
     _SignalCheck(
         code="process.files",
@@ -81,6 +84,7 @@ SIGNAL_CHECKS = (
         problem_code=clients.FILE_DESCRIPTORS,
         get_signal=lambda health: health.open_files,
         requirement="mntr or the AdminServer",
+        needs_counters=False,
     ),
 )
 
@@ -124,12 +128,19 @@ def _check_signal(inventory: Inventory, spec: _SignalCheck, problems: Sequence[P
     signals = {name: spec.get_signal(health) for name, health in inventory.health.members.items()}
     measured = {name: signal for name, signal in signals.items() if signal is not None}
     if not measured:
-        return replace(check, unmeasured_reason=f"it needs {spec.requirement}")
+        return replace(check, unmeasured_reason=f"it needs {_get_requirement(spec, inventory.health.gap)}")
     for name, signal in measured.items():
         if signal.level is not SignalLevel.NORMAL:
             return replace(check, unmeasured_reason=f"too brief to judge on {name} ({signal.figure}). Check again")
     evidence = (CheckEvidence(name, CheckResult.PASS, signal.figure) for name, signal in measured.items())
     return replace(check, evidence=tuple(evidence))
+
+
+def _get_requirement(spec: _SignalCheck, gap: CounterGap | None) -> str:
+    """Return the one thing that the servers are known to lack, or else all that the signal needs."""
+    if spec.needs_counters and gap is not None and gap.members is None:
+        return gap.requirement.full
+    return spec.requirement
 
 
 def _add_problems(check: Check, problems: Sequence[Problem]) -> Check:
