@@ -9,7 +9,7 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.health.model import UNMEASURED, ClientAtLimit, Health, SignalLevel
 from zktui.core.health.signals import assess_members
 from zktui.core.health.unmeasured import find_counter_gap
-from zktui.core.interfaces import Clock, MemberClient, Rejection
+from zktui.core.interfaces import Clock, MemberClient
 from zktui.core.load.history import LoadHistory
 from zktui.core.load.meter import MemberMeter
 from zktui.core.zookeeper.quorum import assemble_members, evaluate_quorum
@@ -75,6 +75,7 @@ class _Measurement:
 
     async def _take_readings(self) -> None:
         await self._read_counters()
+        await self._confirm_gap()
         if not self._shows_activity() and self._may_have_clients():
             await self._sleep_until(IDLE_SECONDS)
         if not self._shows_activity():
@@ -92,6 +93,12 @@ class _Measurement:
                 group.create_task(self._look_up_clients(member))
             await self._sleep_until(2 * READING_INTERVAL)
             await self._read_counters()
+
+    async def _confirm_gap(self) -> None:
+        """Renew the reports if counters may be missing. They say why, and the measurement may end before the next."""
+        serving = self._history.list_serving()
+        if any(not meter.can_report_metrics or member.report.counter_access.is_missing for member, meter in serving):
+            await asyncio.gather(*(self._poll(member) for member, _ in serving))
 
     async def _sleep_until(self, seconds: float) -> None:
         await self._clock.sleep(max(0.0, self._started_at + seconds - self._clock.now()))
@@ -116,8 +123,6 @@ class _Measurement:
         async def read(member: Member, meter: MemberMeter) -> None:
             reply = await self._client.read_counters(self._view.ensemble, member.pod, READING_INTERVAL)
             meter.add_counters(reply, self._clock.now())
-            if isinstance(reply, Rejection) and not member.report.counter_access.is_missing:
-                await self._poll(member)  # Its report says what is missing, and the measurement may end now.
 
         serving = self._history.list_serving()
         await asyncio.gather(*(read(member, meter) for member, meter in serving if meter.can_report_metrics))

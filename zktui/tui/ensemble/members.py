@@ -256,8 +256,8 @@ def _build_gap_span(gap: CounterGap, width: int) -> Span:
         f" · {gap.describe()}",
         f" · Not measured{gap.scope}: fsync, latency, sessions (needs {full})",
         f" · Not measured{gap.scope}: fsync, latency (needs {full})",
-        f" · fsync not measured{gap.scope} (needs {full})",
-        f" · fsync not measured{gap.scope} (needs {brief})",
+        f" · fsync not measured{gap.scope}: needs {full}",
+        f" · fsync not measured{gap.scope}: needs {brief}",
     )
     return Span(next((text for text in forms if measure_width(text) <= width), forms[-1]), Tone.DIM)
 
