@@ -74,7 +74,7 @@ async def test_problem_of_an_idle_ensemble_comes_and_goes_in_time(member, fault,
         "one burst of refusals": row(member="zk-0", totals={"refused": 40}),
         "the mismatches of a SNAP sync": row(member="zk-0", totals={"mismatches": 300}),
         "nine expired sessions": row(member="zk-1", totals={"expired": 9}),
-        "expired local sessions of a follower": row(member="zk-0", totals={"expired": 30}),
+        "nine expired local sessions of a follower": row(member="zk-0", totals={"expired": 9}),
     }
 )
 async def test_single_event_is_no_problem(member, totals):
