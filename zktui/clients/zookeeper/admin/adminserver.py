@@ -80,6 +80,11 @@ def _query_once(
     dialer: Dialer, clock: Clock, pod: PodKey, endpoint: Endpoint, port: int, command: str, timeout: float
 ) -> tuple[bytes, float]:
     """Connect and send one request. Raises `AdminServerError` or `TimeoutError`."""
+
+    def record_miss() -> None:
+        if port == endpoint.admin_port:  # zoo.cfg may have named another one meanwhile.
+            endpoint.record_admin_miss(clock.now())
+
     try:
         with log_query(f"GET /commands/{command}", pod, port):
             sock = dialer.dial(pod, port, timeout)
@@ -88,14 +93,14 @@ def _query_once(
     except TimeoutError:
         raise
     except ConnectionError as error:
-        endpoint.record_admin_miss(clock.now())
+        record_miss()
         raise AdminServerError(describe_error(error), get_port_failure(error)) from error
     except HTTPException as error:
-        endpoint.record_admin_miss(clock.now())
+        record_miss()
         raise AdminServerError(f"port {port} is not an AdminServer") from error
     except OSError as error:
         if get_port_failure(error) is PortFailure.REFUSED:
-            endpoint.record_admin_miss(clock.now())
+            record_miss()
         raise AdminServerError(describe_error(error), get_port_failure(error)) from error
 
 

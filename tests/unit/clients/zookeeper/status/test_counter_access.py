@@ -11,6 +11,7 @@ from tests.unit.clients.zookeeper.fake_executor import ZOO_CFG, FakeExecutor
 from tests.unit.clients.zookeeper.servers import load_reply, make_ensemble, make_pod, reply_with
 from tests.unit.clocks import RealClock
 from tests.waiting import wait_until
+from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.discovery.client_ports import infer_listen_ports
@@ -119,6 +120,19 @@ async def test_refused_read_causes_no_exec(make_server):
 async def test_poll_with_mntr(make_server, case, access):
     with closing(Server(make_server, mntr=case)) as server:
         assert await server.poll() is access
+
+
+def test_late_miss_on_the_default_port_does_not_count_against_the_new_one():
+    endpoint = Endpoint(2181, disabled_words={"mntr"})
+
+    class SlowDialer(FakePortDialer):
+        def dial(self, pod, port, timeout):
+            endpoint.record_zoo_cfg(9990)
+            return super().dial(pod, port, timeout)
+
+    with pytest.raises(adminserver.AdminServerError):
+        adminserver.query(SlowDialer(), RealClock(), POD.key, endpoint, "configuration", 5)
+    assert endpoint.counter_access is CounterAccess.UNKNOWN
 
 
 def test_tls_only_server_needs_the_admin_server():
