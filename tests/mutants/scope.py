@@ -32,6 +32,7 @@ GROUPS: dict[str, dict[str, str]] = {
         "core/health/open_files.py": WHOLE_MODULE,
         "core/health/pauses.py": WHOLE_MODULE,
         "core/health/signals.py": WHOLE_MODULE,
+        "core/health/unmeasured.py": WHOLE_MODULE,
         "core/zookeeper/data_comparison.py": WHOLE_MODULE,
         "maintenance/engine/data_check.py": r"fail_if_data_differs$",
         "maintenance/gates/member_health.py": WHOLE_MODULE,

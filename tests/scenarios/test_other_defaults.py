@@ -69,6 +69,12 @@ def test_admin_server_on_a_port_that_only_zoo_cfg_names(cluster, folder):
         assert "are open" in run_zktui(cluster, shape, "check", "process", "--verbose").out
 
 
+def test_check_uses_the_port_in_the_zoo_cfg_that_it_inspects(cluster, folder):
+    shape = make_configured_shape("admin-port-conf", "admin.serverPort=9990")  # With `conf`, nothing else reads it.
+    with deploy_any_size(cluster, shape, folder):
+        assert "are open" in run_zktui(cluster, shape, "check", "process", "--verbose").out
+
+
 def test_only_a_wave_of_local_sessions_is_named(cluster, folder):
     settings = ("4lw.commands.whitelist=*", "maxClientCnxns=0", "minSessionTimeout=1000", "maxSessionTimeout=600000")
     shape = make_configured_shape("local-sessions", *settings, "localSessionsEnabled=true")

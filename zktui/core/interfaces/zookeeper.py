@@ -119,6 +119,10 @@ class MemberClient(FourLetterClient, Protocol):
         """Return the metrics of sessions and data from `mntr` or the AdminServer, if any. Never raises."""
         ...
 
+    def set_admin_port(self, ensemble: Ensemble, pod: Pod, port: int | None) -> bool:
+        """Take the AdminServer's port from a zoo.cfg, and return whether missing counters are worth another read."""
+        ...
+
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         """Return the server's dataDir and dataLogDir, which are empty if it does not report them. Never raises."""
         ...

@@ -556,6 +556,12 @@ class PodMemberClient:
         except (TimeoutError, RuntimeError):  # RuntimeError: the pool is closed, because zktui is exiting.
             return MemberDetail()
 
+    def set_admin_port(self, ensemble: Ensemble, pod: Pod, port: int | None) -> bool:
+        endpoint = self._endpoints.get(ensemble, pod)
+        was_missing = endpoint.counter_access.is_missing
+        endpoint.record_zoo_cfg(port)
+        return was_missing and not endpoint.counter_access.is_missing
+
     @cached_property
     def _data_dirs(self) -> DataDirReader:
         # Imported late, because `status` and the first screen do not need it.

@@ -61,6 +61,9 @@ class MultiOwnerClient:
     async def read_metrics(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberDetail:
         return await self._members.read_metrics(ensemble.get_owner_group(pod), pod, timeout)
 
+    def set_admin_port(self, ensemble: Ensemble, pod: Pod, port: int | None) -> bool:
+        return self._members.set_admin_port(ensemble.get_owner_group(pod), pod, port)
+
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return await self._members.read_data_dirs(ensemble.get_owner_group(pod), pod)
 

@@ -54,6 +54,7 @@ from zktui.core.zookeeper.types import (
 from zktui.core.zookeeper.write_check import WriteCheckResult
 from zktui.maintenance.snapshot.cluster_snapshot import gather_by_key
 from zktui.maintenance.snapshot.restart_facts import check_containers, read_changed_config_maps, read_data_size
+from zktui.operations.checks.inventory.admin_ports import apply_admin_ports
 from zktui.operations.checks.inventory.containers import ContainerInspector
 from zktui.operations.checks.inventory.log_discovery import lacks_log_config, read_log_tails
 from zktui.operations.checks.inventory.model import (
@@ -170,6 +171,12 @@ async def collect_inventory(
     )
     inspections = {name: _with_data_size(inspection, data_bytes) for name, inspection in inspections.items()}
     inspections = await _add_log_tails(ensemble, running, inspections, clients.logs)
+
+    if health.gap is not None and apply_admin_ports(clients.members, ensemble, running, inspections):
+        on_progress("measuring the members")
+        clock = clients.clock
+        facts = Facts.from_members(ensemble, members, config.value, now=clock.now(), timestamp=clock.timestamp())
+        health = await measure_health(clients.members, clients.cluster, clock, facts.view)
 
     if writes:
         on_progress("testing writes")
