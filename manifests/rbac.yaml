@@ -12,6 +12,10 @@ rules:
   - apiGroups: [""]
     resources: [pods/log]
     verbs: [get]
+  # Shows whether a Service leads clients to the members.
+  - apiGroups: [""]
+    resources: [services]
+    verbs: [get, list]
   # Details and incidents show Events.
   - apiGroups: [""]
     resources: [events]
@@ -46,6 +50,9 @@ rules:
   - apiGroups: [""]
     resources: [pods/log]
     verbs: [get]
+  - apiGroups: [""]
+    resources: [services]
+    verbs: [get, list]
   - apiGroups: [""]
     resources: [pods/portforward]
     verbs: [get, create]

@@ -19,6 +19,7 @@ from zktui.core.interfaces import (
     MemberClient,
     PodExecutor,
 )
+from zktui.core.interfaces.ports import PortInspector
 from zktui.readers.store import Store
 
 if TYPE_CHECKING:
@@ -62,6 +63,8 @@ class Session:
     """Starts the streams. A second call does nothing."""
     executor: PodExecutor | None = None
     """Runs commands in pods. None if there is no API server."""
+    ports: PortInspector | None = None
+    """None if there are no servers to connect to."""
 
     @cached_property
     def maintenance(self) -> MaintenanceService:

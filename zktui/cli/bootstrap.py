@@ -35,6 +35,8 @@ from zktui.util.text import sanitize
 if TYPE_CHECKING:
     from zktui.clients.kube.connect import ClusterConnection
     from zktui.clients.zookeeper.client_probe import SessionProbe
+    from zktui.clients.zookeeper.status.member_client import PodMemberClient
+    from zktui.clients.zookeeper.write_check import SessionWriteChecker
     from zktui.clients.zookeeper.znode_connect import PodConnector
     from zktui.core.interfaces.znodes import ClientCredentials, ZnodeClient
     from zktui.maintenance.service import MaintenanceService
@@ -249,6 +251,12 @@ def _connect(settings: Settings, config: UserConfig) -> ClusterConnection:
     return connection
 
 
+def _build_write_checker(client: PodMemberClient, clock: Clock) -> SessionWriteChecker:
+    from zktui.clients.zookeeper.write_check import SessionWriteChecker
+
+    return SessionWriteChecker(client.session_dialer, clock, client.limits, client.resumer)
+
+
 @asynccontextmanager
 async def open_session(
     settings: Settings,
@@ -263,6 +271,7 @@ async def open_session(
     Without `poll`, the members are not polled, which avoids an entry in each server's log. The sources in `deferred`
     start once the data for the first screen has loaded.
     """
+    from zktui.clients.zookeeper.admin.port_inspector import PodPortInspector
     from zktui.clients.zookeeper.status.member_client import PodMemberClient
     from zktui.clients.zookeeper.status.multi_owner import MultiOwnerClient
     from zktui.clients.zookeeper.status.watcher import MemberWatcher
@@ -282,6 +291,7 @@ async def open_session(
         connection.dialer, clock, executor=connection.executor, logs=connection.logs, get_view=store.get_view
     )
     members = MultiOwnerClient(member_client)
+    ports = PodPortInspector(member_client.limiter)
     watcher = MemberWatcher(
         member_client,
         clock,
@@ -332,40 +342,33 @@ async def open_session(
         )
 
     def build_inspector() -> CheckService:
-        from zktui.clients.zookeeper.write_check import SessionWriteChecker
         from zktui.operations.checks.inventory.collect import InventoryClients
         from zktui.operations.checks.service import CheckService
 
-        write_checker = SessionWriteChecker(
-            member_client.session_dialer, clock, member_client.limits, member_client.resumer
-        )
         clients = InventoryClients(
             cluster=connection.cluster,
             members=members,
             four_letter=members,
             objects=connection.objects,
             executor=connection.executor,
-            write_checker=write_checker,
+            write_checker=_build_write_checker(member_client, clock),
             clock=clock,
             logs=connection.logs,
+            ports=ports,
         )
         return CheckService(clients, session.maintenance, read_only=settings.read_only)
 
     def build_drills() -> DrillService:
-        from zktui.clients.zookeeper.write_check import SessionWriteChecker
         from zktui.operations.drills.model import DrillClients
         from zktui.operations.drills.service import DrillService
 
-        write_checker = SessionWriteChecker(
-            member_client.session_dialer, clock, member_client.limits, member_client.resumer
-        )
         return DrillService(
             DrillClients(
                 cluster=connection.cluster,
                 members=members,
                 objects=connection.objects,
                 executor=connection.executor,
-                write_checker=write_checker,
+                write_checker=_build_write_checker(member_client, clock),
                 clock=clock,
                 logs=connection.logs,
             ),
@@ -405,6 +408,7 @@ async def open_session(
         make_probe=build_probe,
         config=config,
         start_streams=feeds.start,
+        ports=ports,
     )
     scope = settings.namespace or (command_hints.ALL_NAMESPACES if settings.all_namespaces else "")
     try:
@@ -413,6 +417,7 @@ async def open_session(
     finally:
         await feeds.stop()
         await member_client.limits.stop()
+        ports.close()
         member_client.close(SESSION_CLOSE_TIMEOUT)
         connection.close()
 

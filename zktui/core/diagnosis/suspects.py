@@ -9,6 +9,7 @@ from msgspec import Struct
 from zktui.core.diagnosis.exits import list_failing_containers
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.member_state import iter_missing_pods
+from zktui.core.diagnosis.readiness import is_overdue
 from zktui.core.zookeeper.types import Ensemble, Member
 
 MAX_SUSPECTS = 9
@@ -16,7 +17,7 @@ MAX_SUSPECTS = 9
 
 
 class Suspect(Struct, frozen=True):
-    """A member that is down or has a failing container, or a pod that its owner has not created."""
+    """A member that is down, stays NotReady or has a failing container, or a pod that its owner has not created."""
 
     owner_group: Ensemble
     name: str
@@ -33,7 +34,7 @@ def find_suspects(facts: Facts) -> list[Suspect]:
     for member in facts.members:
         group = facts.ensemble.get_owner_group(member.pod)
         failing = list_failing_containers(member.pod, facts.timestamp)
-        if member.is_down or failing:
+        if member.is_down or failing or is_overdue(member, facts):
             is_server_failing = member.is_down or group.container in failing
             wants_quote = is_server_failing and facts.find_dead_node(member.pod) is None
             suspects.append(Suspect(group, member.pod.name, member, wants_quote=wants_quote))

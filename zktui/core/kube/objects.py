@@ -156,6 +156,15 @@ class HostPort(NamedTuple):
         return ips_overlap and (self.port, self.protocol) == (other.port, other.protocol)
 
 
+class ProbeTiming(Struct, frozen=True):
+    """When a probe runs, in seconds."""
+
+    delay: int = 0
+    period: int = 10
+    successes: int = 1
+    """The successThreshold."""
+
+
 class Container(Struct, frozen=True):
     name: str
     image: str = ""
@@ -176,6 +185,8 @@ class Container(Struct, frozen=True):
     readiness_command: tuple[str, ...] = ()
     readiness_path: str | None = None
     """The path that the readiness probe requests, if it uses HTTP."""
+    readiness_timing: ProbeTiming | None = None
+    startup_timing: ProbeTiming | None = None
 
 
 class PodSpec(Struct, frozen=True):
@@ -283,6 +294,20 @@ class InitContainer(Struct, frozen=True):
     last_exit: ContainerExit | None = None
 
 
+class UnreadyContainer(Struct, frozen=True):
+    name: str
+    has_started: bool = True
+    """False until its startup probe, if it has one, has succeeded."""
+
+
+class UnmetGate(Struct, frozen=True):
+    """A readiness gate whose condition is not True."""
+
+    name: str
+    has_condition: bool = False
+    """Whether a controller has reported on it at all."""
+
+
 class Pod(Struct, frozen=True):
     namespace: str
     name: str
@@ -337,6 +362,9 @@ class Pod(Struct, frozen=True):
     unready_since: float | None = None
     may_be_resized: bool = False
     """Whether its requests may have changed since it was created."""
+    unready_containers: tuple[UnreadyContainer, ...] = ()
+    """The containers and sidecars that are not ready."""
+    unmet_gates: tuple[UnmetGate, ...] = ()
 
     @property
     def has_log(self) -> bool:

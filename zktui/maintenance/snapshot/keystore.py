@@ -18,11 +18,11 @@ from pathlib import PurePosixPath
 from msgspec import Struct
 
 from zktui.core.inspection.member_storage import NO_EXEC_REASON
+from zktui.core.inspection.x509 import Certificate, build_chain, parse_certificate
 from zktui.core.interfaces import ExecResult, PodExecutor, Rejection, Success, failure_reason
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.config_file import SEPARATOR_PATTERN
 from zktui.core.zookeeper.processes import SERVER_MAIN_CLASSES
-from zktui.maintenance.snapshot.x509 import Certificate, build_chain, parse_certificate
 from zktui.util.java_properties import parse_properties
 
 EXEC_TIMEOUT = 5.0

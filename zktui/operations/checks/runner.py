@@ -21,6 +21,7 @@ from zktui.operations.checks.model import (
     changes_template,
     take_next_commands,
 )
+from zktui.operations.checks.rules.certificate import check_certificate
 from zktui.operations.checks.rules.configuration import check_configuration
 from zktui.operations.checks.rules.deploy import check_deployment
 from zktui.operations.checks.rules.discovery import check_discovery
@@ -58,6 +59,7 @@ RULES: tuple[CheckRule, ...] = (
     check_node_failure,
     check_maintenance,
     check_health,
+    check_certificate,
 )
 
 

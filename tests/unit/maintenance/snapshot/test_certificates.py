@@ -17,6 +17,7 @@ from tests.deadline import DEADLINE
 from tests.ui.fakes import FakeLogs
 from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
 from tests.unit.maintenance.sim.fakes import make_harness
+from zktui.core.inspection.x509 import parse_certificate
 from zktui.core.interfaces import ExecResult, Rejection, Reply, Success
 from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
 from zktui.core.logs.log_buffer import LogLine
@@ -32,7 +33,6 @@ from zktui.maintenance.snapshot.certificates import (
     UNKNOWN_CODE,
     check_certificates,
 )
-from zktui.maintenance.snapshot.x509 import parse_certificate
 
 pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="openssl is not on the PATH")
 

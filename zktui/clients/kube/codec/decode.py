@@ -15,6 +15,7 @@ from zktui.clients.kube.codec.pod import (
     find_condition,
     find_true_condition,
     find_unfinished_init_container,
+    list_unmet_gates,
     summarize_status,
 )
 from zktui.clients.kube.codec.requests import may_be_resized
@@ -37,6 +38,7 @@ from zktui.core.kube.objects import (
     ReplicaCounts,
     StatefulSet,
     Taint,
+    UnreadyContainer,
     VolumeClaim,
 )
 from zktui.core.kube.overrides import parse_override_annotations
@@ -116,6 +118,12 @@ def decode_pod(item: structs.Pod) -> Pod:
         waits=decode_waits((*(status.init_container_statuses or ()), *statuses)),
         restart_counts=tuple((container.name, container.restart_count) for container in long_running),
         may_be_resized=may_be_resized(item),
+        unready_containers=tuple(
+            UnreadyContainer(container.name, has_started=container.started is not False)
+            for container in long_running
+            if not container.ready
+        ),
+        unmet_gates=list_unmet_gates(item),
     )
 
 

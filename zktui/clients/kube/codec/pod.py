@@ -20,8 +20,10 @@ from zktui.core.kube.objects import (
     InitContainer,
     PodSpec,
     PodTemplate,
+    ProbeTiming,
     SpreadConstraint,
     Toleration,
+    UnmetGate,
 )
 from zktui.core.kube.required_objects import RequiredObject, iter_required_objects
 from zktui.util.text import parse_timestamp
@@ -159,7 +161,24 @@ def decode_container(item: structs.Container) -> Container:
         readiness_command=tuple(readiness.exec.command or ()) if readiness.exec is not None else (),
         readiness_path=readiness.http_get.path if readiness.http_get is not None else None,
         required_objects=tuple(iter_required_objects(*_list_env_sources(item))),
+        readiness_timing=_decode_probe_timing(item.readiness_probe),
+        startup_timing=_decode_probe_timing(item.startup_probe),
     )
+
+
+def _decode_probe_timing(item: structs.Probe | None) -> ProbeTiming | None:
+    if item is None:
+        return None
+    return ProbeTiming(item.initial_delay_seconds, item.period_seconds, item.success_threshold)
+
+
+def list_unmet_gates(pod: structs.Pod) -> tuple[UnmetGate, ...]:
+    unmet: list[UnmetGate] = []
+    for gate in pod.spec.readiness_gates or ():
+        condition = find_condition(pod.status.conditions, gate.condition_type)
+        if condition is None or condition.status != "True":
+            unmet.append(UnmetGate(gate.condition_type, has_condition=condition is not None))
+    return tuple(unmet)
 
 
 def decode_selector(item: structs.LabelSelector | None) -> Selector | None:

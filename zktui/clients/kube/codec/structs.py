@@ -171,6 +171,8 @@ class Probe(WireStruct):
     tcp_socket: PortAction | None = None
     grpc: PortAction | None = None
     period_seconds: int = 10
+    initial_delay_seconds: int = 0
+    success_threshold: int = 1
 
 
 class Container(WireStruct):
@@ -213,6 +215,10 @@ class Toleration(WireStruct):
     effect: str = ""
 
 
+class ReadinessGate(WireStruct):
+    condition_type: str = ""
+
+
 class PodSpec(WireStruct):
     node_name: str = ""
     hostname: str = ""
@@ -231,6 +237,7 @@ class PodSpec(WireStruct):
     priority: int | None = None
     priority_class_name: str | None = None
     preemption_policy: str | None = None
+    readiness_gates: list[ReadinessGate] | None = None
 
 
 class ContainerStateWaiting(WireStruct):

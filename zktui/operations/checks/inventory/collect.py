@@ -13,6 +13,9 @@ from msgspec import Struct
 from zktui.core.diagnosis.diagnose import add_note, diagnose
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.suspects import find_suspects
+from zktui.core.discovery.client_ports import parse_listen_ports
+from zktui.core.discovery.client_services import find_tls_port, iter_links
+from zktui.core.health.access import CertificateReading
 from zktui.core.health.model import UNMEASURED
 from zktui.core.interfaces import (
     Clock,
@@ -24,6 +27,7 @@ from zktui.core.interfaces import (
     PodExecutor,
     WriteChecker,
 )
+from zktui.core.interfaces.ports import PortInspector
 from zktui.core.kube.api_resources import (
     BUDGETS,
     CLAIMS,
@@ -39,6 +43,7 @@ from zktui.core.kube.api_resources import (
     ApiResource,
 )
 from zktui.core.kube.objects import Pod
+from zktui.core.kube.services import decode_service
 from zktui.core.kube.unstructured import Unstructured, get_text
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.server_address import is_ip_address
@@ -65,6 +70,7 @@ from zktui.operations.checks.inventory.model import (
     Lookup,
     to_lookup,
 )
+from zktui.readers.access.certificates import read_certificates
 from zktui.readers.failures.lookups import LookupReader
 from zktui.readers.health.measure import measure_health
 from zktui.util.structs import replace
@@ -94,6 +100,7 @@ class InventoryClients(Struct, frozen=True):
     write_checker: WriteChecker
     clock: Clock
     logs: LogSource
+    ports: PortInspector | None = None
 
 
 async def collect_inventory(
@@ -138,11 +145,13 @@ async def collect_inventory(
     members = await _add_notes(ensemble, members, config.value, clients)
 
     health = UNMEASURED
+    certificates: Mapping[str, CertificateReading] = {}
     if measures_health:
         on_progress("measuring the members")
         clock = clients.clock
         facts = Facts.from_members(ensemble, members, config.value, now=clock.now(), timestamp=clock.timestamp())
         health = await measure_health(clients.members, clients.cluster, clock, facts.view)
+        certificates = await _read_certificates(facts, resources["services"], word_replies.result(), clients)
 
     on_progress("inspecting the containers")
     services = {get_text(service, "metadata", "name") for service in resources["services"].value or ()}
@@ -197,6 +206,7 @@ async def collect_inventory(
         changed_config_maps=changed_config_maps,
         paths=paths,
         health=health,
+        certificates=certificates,
         word_replies=word_replies.result(),
         statefulset=controllers.result().get(f"statefulset/{ensemble.name}", Lookup[Unstructured]()),
         controllers=controllers.result(),
@@ -229,6 +239,22 @@ def with_standalone_config(
     host = f"{pod.name}.{service}.{pod.namespace}.svc.cluster.local" if service else pod.ip
     myid = max(0, parse_ordinal(pod.name)) + 1
     return Lookup(EnsembleConfig((Server(myid, host),), source=STANDALONE_SOURCE, at=report.at), reason="")
+
+
+async def _read_certificates(
+    facts: Facts,
+    services: Lookup[Documents],
+    word_replies: Mapping[tuple[str, str], Lookup[str]],
+    clients: InventoryClients,
+) -> Mapping[str, CertificateReading]:
+    if clients.ports is None:
+        return {}
+    ensemble = facts.ensemble
+    pods = [member.pod for member in facts.members]
+    replies = (reply.value or "" for (_, word), reply in word_replies.items() if word == "conf")
+    reported = next(filter(None, (parse_listen_ports(reply).secure for reply in replies)), None)
+    port = reported or find_tls_port(ensemble, iter_links(ensemble, pods, map(decode_service, services.value or ())))
+    return await read_certificates(clients.ports, clients.clock, ensemble, facts.members, port)
 
 
 def _with_data_size(inspection: ContainerInspection, data_bytes: int | None) -> ContainerInspection:

@@ -7,6 +7,7 @@ from typing import Generic, TypeVar
 
 from msgspec import Struct
 
+from zktui.core.health.access import CertificateReading
 from zktui.core.health.model import UNMEASURED, Health
 from zktui.core.interfaces import ExecResult, Rejection, Reply, Success
 from zktui.core.kube.objects import Node, Pod
@@ -110,6 +111,8 @@ class Inventory(Struct, frozen=True):
     """As in `RestartFacts`."""
     paths: PathResults = {}
     health: Health = UNMEASURED
+    certificates: Mapping[str, CertificateReading] = {}
+    """What the TLS client ports serve, by pod name."""
     word_replies: Mapping[tuple[str, str], Lookup[str]] = {}
     """The replies to `conf`, `envi` and `srvr`, by (pod name, four-letter word)."""
     statefulset: Lookup[Unstructured] = Lookup()

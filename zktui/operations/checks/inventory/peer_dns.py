@@ -10,6 +10,7 @@ import ipaddress
 from collections.abc import Iterable
 
 from zktui.core.kube.objects import Pod
+from zktui.core.kube.services import decode_service
 from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_strings, get_text
 from zktui.core.zookeeper.server_address import DnsRoute, is_ip_address, is_wildcard_host, parse_dns_route
 from zktui.operations.checks.inventory.model import Inventory
@@ -95,14 +96,8 @@ def find_service(inventory: Inventory, name: str) -> Unstructured | None:
 
 def list_selected_pods(service: Unstructured, pods: Iterable[Pod]) -> tuple[Pod, ...]:
     """Return the pods that the Service's selector matches."""
-    selector = get_mapping(service, "spec", "selector")
-    if not selector:
-        return ()
-
-    def is_selected(pod: Pod) -> bool:
-        return all(pod.labels.get(key) == value for key, value in selector.items())
-
-    return tuple(filter(is_selected, pods))
+    decoded = decode_service(service)
+    return tuple(pod for pod in pods if decoded.selects(pod.labels))
 
 
 def is_headless(service: Unstructured) -> bool:

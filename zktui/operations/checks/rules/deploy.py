@@ -18,9 +18,9 @@ from zktui.core.discovery.client_ports import infer_listen_ports
 from zktui.core.kube.labels import Requirement, Selector
 from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
+from zktui.core.kube.services import decode_service
 from zktui.core.kube.unstructured import (
     Unstructured,
-    get_int,
     get_mapping,
     get_nested,
     get_objects,
@@ -238,13 +238,13 @@ def _evaluate_client_services(inventory: Inventory, services: Iterable[Unstructu
     ports = _list_client_ports(inventory)
     client_services: list[str] = []
     reached: set[str] = set()
-    for service in services:
-        if is_headless(service):
+    for service in map(decode_service, services):
+        if service.is_headless:
             continue
-        selected = list_selected_pods(service, inventory.pods)
-        targets = {pod.name for pod in selected if ports & _list_target_ports(service, pod)}
+        selected = [pod for pod in inventory.pods if service.selects(pod.labels)]
+        targets = {pod.name for pod in selected for port in service.ports if port.resolve_target(pod) in ports}
         if targets:
-            client_services.append(get_text(service, "metadata", "name"))
+            client_services.append(service.name)
             reached |= targets
 
     missing = [pod.name for pod in inventory.pods if pod.name not in reached]
@@ -270,19 +270,6 @@ def _list_client_ports(inventory: Inventory) -> set[int]:
         for container in group.statefulset.template.containers:
             if container.name == group.container:
                 ports |= {port for port in infer_listen_ports(container)[:2] if port is not None}
-    return ports
-
-
-def _list_target_ports(service: Unstructured, pod: Pod) -> set[int | None]:
-    """Return the pod's TCP ports to which the Service forwards. A name that the pod does not have gives None."""
-    containers = (*pod.spec.containers, *pod.spec.sidecars)
-    ports_by_name = {name: number for container in containers for name, number in container.ports}
-
-    ports: set[int | None] = set()
-    for entry in get_objects(service, "spec", "ports"):
-        if get_text(entry, "protocol") in ("", "TCP"):
-            target = get_nested(entry, "targetPort") or get_int(entry, "port")
-            ports.add(target if isinstance(target, int) else ports_by_name.get(str(target)))
     return ports
 
 

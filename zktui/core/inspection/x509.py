@@ -1,4 +1,4 @@
-"""Read the names and the expiry date of X.509 certificates. Signatures are not verified."""
+"""Read the names and the dates of X.509 certificates. Signatures are not verified."""
 
 from __future__ import annotations
 
@@ -10,10 +10,11 @@ from msgspec import Struct
 
 
 class Certificate(Struct, frozen=True):
-    """An X.509 certificate. The subject and the issuer are DER, and `not_after` is in seconds since the epoch."""
+    """An X.509 certificate. The subject and the issuer are DER, and the times are in seconds since the epoch."""
 
     subject: bytes
     issuer: bytes
+    not_before: float
     not_after: float
 
     @property
@@ -23,16 +24,26 @@ class Certificate(Struct, frozen=True):
 
 def parse_certificate(body: str) -> Certificate:
     """Parse the base64 text between a certificate's PEM markers. Raise ValueError if it is malformed."""
-    from cryptography import x509  # noqa: PLC0415 - slow to import, and most ensembles have no quorum certificates
+    return decode_certificate(base64.b64decode(body, validate=True))
+
+
+def decode_certificate(der: bytes) -> Certificate:
+    """Raise ValueError if the certificate is malformed."""
+    from cryptography import x509  # noqa: PLC0415 - slow to import, and most ensembles have no certificates
 
     try:
         with warnings.catch_warnings(action="ignore"):  # A warning about an odd serial number would garble the screen.
-            parsed = x509.load_der_x509_certificate(base64.b64decode(body, validate=True))
+            parsed = x509.load_der_x509_certificate(der)
             subject = parsed.subject.public_bytes()
             issuer = parsed.issuer.public_bytes()
     except x509.InvalidVersion as error:
         raise ValueError(str(error)) from error
-    return Certificate(subject, issuer, parsed.not_valid_after_utc.timestamp())
+    return Certificate(
+        subject=subject,
+        issuer=issuer,
+        not_before=parsed.not_valid_before_utc.timestamp(),
+        not_after=parsed.not_valid_after_utc.timestamp(),
+    )
 
 
 def build_chain(certificates: Sequence[Certificate]) -> list[Certificate]:
