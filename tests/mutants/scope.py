@@ -16,6 +16,10 @@ GROUPS: dict[str, dict[str, str]] = {
         "core/zookeeper/types.py": r"MemberReport\.",
     },
     "health": {
+        "core/diagnosis/readiness.py": r"is_overdue|stays_unready|_accepts_clients|_measure_|_find_overdue_",
+        "core/diagnosis/rules/access.py": r"_?find_|_has_endpoint",
+        "core/discovery/client_services.py": WHOLE_MODULE,
+        "core/health/access.py": WHOLE_MODULE,
         "core/diagnosis/rules/clients.py": WHOLE_MODULE,
         "core/diagnosis/rules/data.py": WHOLE_MODULE,
         "core/diagnosis/rules/history.py": WHOLE_MODULE,

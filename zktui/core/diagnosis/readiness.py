@@ -131,7 +131,7 @@ def _explain_probe(pod: Pod, unready: UnreadyContainer, facts: Facts) -> Cause:
         evidence.append(f"Output: {output}")
 
     return Cause(
-        reason=f"{probe.capitalize()}Probe",
+        reason="NotStarted" if is_starting else "ReadinessProbe",
         text=text,
         evidence=tuple(evidence),
         next_step=f"fix {subject}, or what it tests.",
