@@ -31,7 +31,6 @@ _JOINING = (
 _CLOSED_CONNECTIONS = (
     r"Connection reset|Broken pipe|Socket closed|ClosedChannelException|EndOfStreamException",
     r"channelRead\(\) on a closed",
-    r"Unsuccessful handshake with session 0x0\b",  # A TCP probe of the TLS port. A real failure logs its reason too.
     r"not an SSL/TLS record: (?:[67][0-9a-f]){4}(?:0d|0a)*$",  # A four-letter word on the TLS port.
     r"(?:in LearnerHandler|while sock still open|writing challenge).{0,8}\n?java\.io\.EOFException",
 )

@@ -17,6 +17,8 @@ _ZERO_SESSION_PATTERN = re.compile(r"(?:, session =| sessionid) 0x0\b")
 _CHALLENGE_TEXT = "Exception reading or writing challenge"
 _EOF_TEXT = "java.io.EOFException"
 """With `_CHALLENGE_TEXT`, this marks an empty connection to the election port, as `peer_connections` makes."""
+_HANDSHAKE_TEXT = "Unsuccessful handshake with session 0x0"
+"""Marks a TCP probe of the TLS port, or zktui's read of its certificate. A real failure logs its reason too."""
 _TRACE_HEAD_PATTERN = re.compile(
     rf"{_CHALLENGE_TEXT}|Unexpected exception|caught end of stream exception|[Cc]lose of session 0x"
 )
@@ -43,7 +45,7 @@ def is_poll(text: str) -> bool:
         return True
     if (_NO_DATA_TEXT in text and _ZERO_SESSION_PATTERN.search(text)) or mentions_own_session(text):
         return not is_trace_line(text)  # An exception is hidden only together with its message.
-    return (_CHALLENGE_TEXT in text and _EOF_TEXT in text) or is_bookkeeping(text)
+    return (_CHALLENGE_TEXT in text and _EOF_TEXT in text) or _HANDSHAKE_TEXT in text or is_bookkeeping(text)
 
 
 def is_bookkeeping(text: str) -> bool:
