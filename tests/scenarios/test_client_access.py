@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sys
 import time
 from contextlib import closing
@@ -79,7 +80,7 @@ def test_a_broken_readiness_probe_is_quoted(empty_cluster, folder):
     statefulset = make_statefulset({"client": 2181}, {"clientPort": "2181"}, readinessProbe=probe)
     with deploy_shape(empty_cluster, make_shape(statefulset, make_client_service("zk-cs", LABELS)), folder):
         with open_plain(empty_cluster, folder) as terminal:
-            terminal.wait_for_text("Clients are cut off", "NotReady", ":2182", deadline=CLUSTER_DEADLINE)
+            terminal.wait_for_text("Clients are cut off", re.compile("NotReady.*2182"), deadline=CLUSTER_DEADLINE)
         assert list(read_problems(empty_cluster)) == ["no-endpoints", "member-not-ready"]
 
 
