@@ -22,8 +22,9 @@ from zktui.util.text import parse_timestamp, summarize_names
 MAX_DISTINCT = 10_000
 """The most different messages that are counted in one log."""
 MIN_REPEATS = 2
-MIN_PLAINTEXT_REPEATS = 10
-"""Each zktui process tries plain text once on a TLS port. Netty does not always log what was sent."""
+MIN_TLS_REPEATS = 10
+"""A zktui process may poll a TLS port once in plain text, and once without a certificate. Netty logs no address."""
+_OWN_TLS_PATTERN = re.compile(r"NotSslRecordException|Empty \w+ certificate chain|null cert chain")
 _VARIABLE_PATTERN = re.compile(r"/[^\s,]*|\b[^\W\d]*+\d\w*")
 """Matches the addresses, paths, ids and numbers in which the repetitions of one message differ."""
 _ZNODE_DATA_PATTERN = re.compile(r'(mismatch on txn|Dumping request buffer)[^"]*')
@@ -75,7 +76,7 @@ class _Repetitions:
     @property
     def is_repeated(self) -> bool:
         """Count each member by itself, because all of them log the same at their start."""
-        needed = MIN_PLAINTEXT_REPEATS if "NotSslRecordException" in self.first.text else MIN_REPEATS
+        needed = MIN_TLS_REPEATS if _OWN_TLS_PATTERN.search(self.first.text) else MIN_REPEATS
         return max(self.counts.values()) >= needed
 
     def to_event(self) -> IncidentEvent:

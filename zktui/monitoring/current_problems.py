@@ -30,7 +30,7 @@ async def measure_problems(session: Session, key: EnsembleKey) -> tuple[Problem,
     lookups, activity, accesses, evictions = await asyncio.gather(
         MemberLookups(session).read(view),
         read_activity(session, view, leases),
-        read_access(session, view),
+        read_access(session, view, with_certificates=True),
         EvictionReader(session.objects, session.clock).read(view),
     )
     healths = combine_healths(view, {key: health}, accesses, histories={}, evictions=evictions, investigations={})
