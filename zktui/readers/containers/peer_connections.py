@@ -26,7 +26,7 @@ EXEC_TIMEOUT = CONNECT_TIMEOUT + 3.0
 
 # Unlike `nc -z`, bash tells a refusal from a drop. Opening a UDP socket resolves the name, and sends nothing to it.
 _TRY_FUNCTION = (
-    f"""t() {{ e=$(timeout {CONNECT_TIMEOUT} bash -c 'LC_ALL=C; exec 3<>"/dev/$0/$1/$2"' "$2" "$3" "$4" 2>&1); """
+    """t() { e=$(timeout "$w" bash -c 'LC_ALL=C; exec 3<>"/dev/$0/$1/$2"' "$2" "$3" "$4" 2>&1); """
     r"""echo "#$1 $? $e" | tr '\n' ' '; }"""
 )
 _OUTPUT_PATTERN = re.compile(r"#(\d+) (\d+) ([^#]*)")
@@ -58,15 +58,23 @@ async def try_paths(
     executor: PodExecutor, pod: PodKey, container: str, paths: Sequence[PeerPath]
 ) -> dict[PeerPath, PathResult]:
     """Try all paths at the same time with one exec, and those that fail once more. Never raises."""
+    results = await try_paths_once(executor, pod, container, paths, seconds=CONNECT_TIMEOUT)
+    failed = [path for path, result in results.items() if result.status is PathStatus.FAILED]
+    retried = await _run_attempts(executor, pod, container, failed, CONNECT_TIMEOUT)
+    return results | keep_failures(results, retried)
+
+
+async def try_paths_once(
+    executor: PodExecutor, pod: PodKey, container: str, paths: Sequence[PeerPath], *, seconds: int
+) -> dict[PeerPath, PathResult]:
+    """Try all paths at the same time with one exec, each for up to `seconds`. Never raises."""
     results: dict[PeerPath, PathResult] = {}
     for path in paths:
         if reason := _skip_reason(path):
             results[path] = PathResult(PathStatus.UNVERIFIED, reason)
 
-    results |= await _try_once(executor, pod, container, [path for path in paths if path not in results])
-    failed = [path for path, result in results.items() if result.status is PathStatus.FAILED]
-    retried = await _try_once(executor, pod, container, failed)
-    return results | keep_failures(results, retried)
+    remaining = [path for path in paths if path not in results]
+    return results | await _run_attempts(executor, pod, container, remaining, seconds)
 
 
 def _skip_reason(path: PeerPath) -> str:
@@ -75,12 +83,12 @@ def _skip_reason(path: PeerPath) -> str:
     return "" if _HOST_PATTERN.fullmatch(path.host) else "a server line has an invalid host"
 
 
-async def _try_once(
-    executor: PodExecutor, pod: PodKey, container: str, paths: Sequence[PeerPath]
+async def _run_attempts(
+    executor: PodExecutor, pod: PodKey, container: str, paths: Sequence[PeerPath], seconds: int
 ) -> dict[PeerPath, PathResult]:
     if not paths:
         return {}
-    reply = await executor.run(pod, container, ("sh", "-c", _build_script(paths)), timeout=EXEC_TIMEOUT)
+    reply = await executor.run(pod, container, ("sh", "-c", _build_script(paths, seconds)), timeout=EXEC_TIMEOUT)
     if not isinstance(reply, Success):
         reason = NO_EXEC_REASON if isinstance(reply, Rejection) and reply.is_forbidden else failure_reason(reply)
         if "executable file not found" in reason:
@@ -95,13 +103,13 @@ async def _try_once(
     return results
 
 
-def _build_script(paths: Sequence[PeerPath]) -> str:
+def _build_script(paths: Sequence[PeerPath], seconds: int) -> str:
     """Return a script that tries the paths concurrently, and prints the index, exit code and error of each."""
     calls: list[str] = []
     for index, path in enumerate(paths):
         protocol = "udp" if path.kind is PathKind.NAME else "tcp"
         calls.append(shlex.join(("t", str(index), protocol, path.host, str(path.port))))
-    return f"{_TRY_FUNCTION}; {' & '.join(calls)} & wait"
+    return f"w={seconds}; {_TRY_FUNCTION}; {' & '.join(calls)} & wait"
 
 
 def _classify(kind: PathKind, exit_code: str, error: str) -> PathResult:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from zktui.core.advice.command_hints import format_zktui
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.problem import Place, Problem, Severity, SubjectKind
+from zktui.core.diagnosis.resource_limits import Shortage, find_shortage
 from zktui.core.health.model import MemberHealth, Signal, is_high
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.quorum_verifier import is_quorum
@@ -71,21 +72,38 @@ def _iter_slowness(facts: Facts) -> Iterator[Problem]:
     pauses = list(_iter_pauses(facts))
     slow = _map_figures(facts, lambda health: health.latency)
     affected = slow or _map_figures(facts, lambda health: health.stall)
+    state = "slow" if slow else "stalled"
 
-    cause = _choose_cause(facts, affected, disks, pauses) if affected else None
-    if affected:
-        yield _build_slow_requests(facts, affected, cause, state="slow" if slow else "stalled")
+    limited = _list_limiting(facts, affected, disks) if affected else []
+    shortage = find_shortage(facts.health.investigation, limited)
+    cause = None
+    if shortage is not None:
+        yield _add_shortage(_build_slow_requests(facts, affected, None, state=state), shortage, state=state)
+    elif affected:
+        cause = _choose_cause(facts, affected, disks, pauses)
+        yield _build_slow_requests(facts, affected, cause, state=state)
+
+    pausing = {problem.subject for problem in pauses}
     for problem in (*disks, *pauses):
-        yield replace(problem, is_repetition=problem is cause)
+        follows_from_pauses = problem.code == SLOW_DISK and problem.subject in pausing
+        is_explained = problem.cause is not None and (problem.subject in limited or follows_from_pauses)
+        yield replace(problem, is_repetition=problem is cause or is_explained)
 
 
 def _iter_slow_disks(facts: Facts) -> Iterator[Problem]:
     """A thread that is stopped during an fsync makes it look slow, so a member that pauses may have a good disk."""
+    investigation = facts.health.investigation
     pausing = _map_figures(facts, lambda health: health.pauses)
     for name, figure in _map_figures(facts, lambda health: health.fsync_time).items():
-        if name in pausing:
-            state = "has slow fsyncs while it pauses"
+        if name in pausing or name in investigation.throttled or name in investigation.timed_out:
+            state = "has slow fsyncs while it pauses" if name in pausing else "has slow fsyncs"
             next_step = f"check the CPU limit and the memory of {name}, and then the I/O limits of its volume."
+            yield _explain(_build_problem(SLOW_DISK, name, state, figure=figure, next_step=next_step), facts)
+            continue
+
+        if name in investigation.full_heaps:  # Old garbage can fill a heap, so it does not rule out the disk.
+            state = "has slow fsyncs while its heap stays full"
+            next_step = f"check the heap size of {name}, and then the I/O limits of its volume."
         else:
             state = "has a slow disk"
             next_step = f"check the I/O limits of the volume of {name}, and what else uses that disk."
@@ -96,7 +114,39 @@ def _iter_pauses(facts: Facts) -> Iterator[Problem]:
     for name, figure in _map_figures(facts, lambda health: health.pauses).items():
         next_step = "check its memory and CPU. This can be the JVM, a CPU limit or the path to its node."
         problem = _build_problem(MEMBER_PAUSES, name, "keeps pausing", figure=figure, next_step=next_step)
-        yield replace(problem, command=_format_command(facts, "check", "process", "--verbose"))
+        yield _explain(replace(problem, command=_format_command(facts, "check", "process", "--verbose")), facts)
+
+
+def _explain(problem: Problem, facts: Facts) -> Problem:
+    """Return a member's problem with what the member lacks as its cause, if a test has found that."""
+    shortage = find_shortage(facts.health.investigation, [problem.subject])
+    if shortage is None:
+        return problem
+    figure = f"{shortage.figure}; {problem.figure}"
+    return replace(problem, cause=shortage.cause, figure=figure, next_step=shortage.next_step, command=None)
+
+
+def _list_limiting(facts: Facts, affected: Collection[str], disks: Sequence[Problem]) -> list[str]:
+    """Return the members that lack CPU time or heap, if the affected members' requests must wait for them."""
+    investigation = facts.health.investigation
+    found = {*investigation.throttled, *investigation.full_heaps}
+    limited = [member.pod.name for member in facts.members if member.pod.name in found]
+    if not limited:
+        return []
+
+    config = facts.view.config
+    are_writes_slow = _are_writes_slow(facts, affected)
+    bad_disks = {problem.subject for problem in disks if problem.cause is None} - investigation.timed_out
+    if are_writes_slow and needs_any(facts.members, config, bad_disks):
+        return []
+    if facts.view.quorum.leader in limited or set(affected) <= set(limited):
+        return limited
+    return limited if are_writes_slow and needs_any(facts.members, config, limited) else []
+
+
+def _are_writes_slow(facts: Facts, affected: Collection[str]) -> bool:
+    healths = [facts.health.members[name] for name in affected]
+    return any(health.has_slow_writes or is_high(health.stall) for health in healths)
 
 
 def _choose_cause(
@@ -106,8 +156,7 @@ def _choose_cause(
 
     A write needs only the fastest majority, so one slow follower of two delays nobody else.
     """
-    healths = [facts.health.members[name] for name in affected]
-    are_writes_slow = any(health.has_slow_writes or is_high(health.stall) for health in healths)
+    are_writes_slow = _are_writes_slow(facts, affected)
     config = facts.view.config
     if are_writes_slow and needs_any(facts.members, config, [problem.subject for problem in disks]):
         return disks[0]
@@ -125,8 +174,8 @@ def _build_slow_requests(facts: Facts, affected: dict[str, str], cause: Problem 
     figure = summarize_names(f"{value} on {name}" for name, value in affected.items())
     if cause is not None:
         summary = f"Requests are {state} because {cause.summary}"
-        effect = f"latency is {figure}" if state == "slow" else figure
-        return replace(cause, code=SLOW_REQUESTS, summary=summary, figure=f"{cause.figure}; {effect}")
+        figure = f"{cause.figure}; {_describe_effect(figure, state)}"
+        return replace(cause, code=SLOW_REQUESTS, summary=summary, figure=figure)
 
     return Problem(
         code=SLOW_REQUESTS,
@@ -139,6 +188,21 @@ def _build_slow_requests(facts: Facts, affected: dict[str, str], cause: Problem 
         place=Place.DASHBOARD,
         is_repetition=facts.view.quorum.health is QuorumHealth.UNKNOWN and bool(facts.view.quorum.late),
     )
+
+
+def _add_shortage(slow_requests: Problem, shortage: Shortage, *, state: str) -> Problem:
+    return replace(
+        slow_requests,
+        summary=f"{slow_requests.summary} because {shortage.text}",
+        figure=f"{shortage.figure}; {_describe_effect(slow_requests.figure, state)}",
+        next_step=shortage.next_step,
+        place=None,
+        is_repetition=False,
+    )
+
+
+def _describe_effect(figure: str | None, state: str) -> str | None:
+    return f"latency is {figure}" if state == "slow" else figure
 
 
 def _iter_refusals(facts: Facts) -> Iterator[Problem]:
@@ -157,10 +221,10 @@ def _iter_refusals(facts: Facts) -> Iterator[Problem]:
 
 
 def _iter_expiries(facts: Facts) -> Iterator[Problem]:
-    for leader, figure in _map_figures(facts, lambda health: health.expiries).items():
+    for name, figure in _map_figures(facts, lambda health: health.expiries).items():
         next_step = "find out whether their clients have exited, paused or lost the network."
         predicate = "has expired many sessions"
-        problem = _build_problem(SESSIONS_EXPIRING, leader, predicate, figure=figure, next_step=next_step)
+        problem = _build_problem(SESSIONS_EXPIRING, name, predicate, figure=figure, next_step=next_step)
         yield replace(problem, command=_format_command(facts, "incident", "--since", "5m"))
 
 

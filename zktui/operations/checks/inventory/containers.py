@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 
 from zktui.core.discovery.data_volumes import parse_data_dirs, resolve_data_dirs
+from zktui.core.health.join_paths import JoinTrial
 from zktui.core.interfaces import Clock, ExecResult, PodExecutor
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
@@ -28,6 +29,7 @@ from zktui.operations.checks.inventory.member_paths import MemberPaths, find_mem
 from zktui.operations.checks.inventory.model import CommandResults, ContainerInspection, Lookup, to_lookup
 from zktui.operations.checks.inventory.probes import build_print_command, list_script_paths
 from zktui.operations.checks.inventory.run_as_user import find_server_process
+from zktui.readers.containers.cgroup import READ_COMMAND
 from zktui.readers.containers.exec_batch import BatchingExecutor
 from zktui.readers.containers.peer_connections import try_paths
 from zktui.readers.containers.storage import read_storage
@@ -63,19 +65,23 @@ class ContainerInspector:
 
     async def try_paths(self, members: Sequence[Member], config: EnsembleConfig | None) -> PathResults:
         """Try the election paths together with `inspect`. A path without a result is left to an exec of its own."""
-        voters = list_up_voters(members, config)
-        paths = list(iter_paths(voters, config)) if config is not None else []
-        trial = PathTrial(paths, (member.pod for member in members), moving_nodes=())
-        replies = await asyncio.gather(*(self._try_paths_from(voter.pod, trial) for voter in voters))
+        if config is None:
+            return {}
+        pods = [member.pod for member in members]
+        trial = PathTrial(iter_paths(list_up_voters(members, config), config), pods, moving_nodes=())
+        join_trial = JoinTrial(members, config)
+        replies = await asyncio.gather(*(self._try_paths_from(pod, trial, join_trial) for pod in pods))
         outcomes = {attempt: outcome for reply in replies for attempt, outcome in reply.items()}
+
+        join_outcomes = {attempt: outcomes[attempt] for pod in pods for attempt in join_trial.list_attempts(pod)}
         return {
             path: replace(result, at=self._clock.now())
-            for path, result in trial.judge(outcomes).items()
+            for path, result in (join_outcomes | trial.judge(outcomes)).items()
             if result.status is not PathStatus.UNVERIFIED
         }
 
-    async def _try_paths_from(self, pod: Pod, trial: PathTrial) -> PathResults:
-        outgoing = trial.list_attempts(pod)
+    async def _try_paths_from(self, pod: Pod, trial: PathTrial, join_trial: JoinTrial) -> PathResults:
+        outgoing = [*trial.list_attempts(pod), *join_trial.list_attempts(pod)]
         return await try_paths(self._trials, pod.key, self._ensemble.get_owner_group(pod).container, outgoing)
 
     async def _read(self, pod: Pod, container: Unstructured, conf: str) -> ContainerInspection:
@@ -119,7 +125,7 @@ def _build_initial_commands(container: Unstructured) -> Commands:
     return {
         "hostname": ("hostname",),
         "id": ("id",),
-        cgroup.FIRST_READING: cgroup.READ_COMMAND,
+        cgroup.FIRST_READING: READ_COMMAND,
         "processes": PROCESSES_COMMAND,
         **{f"probe {path}": build_print_command(path) for path in sorted(scripts)},
     }
@@ -147,7 +153,7 @@ def _convert_hbase_config(results: CommandResults, paths: MemberPaths) -> Comman
 
 
 def _build_file_commands(paths: MemberPaths) -> Commands:
-    commands: dict[str, tuple[str, ...]] = {cgroup.SECOND_READING: cgroup.READ_COMMAND}
+    commands: dict[str, tuple[str, ...]] = {cgroup.SECOND_READING: READ_COMMAND}
     if paths.dynamic_config_file:
         commands["dynamic"] = ("cat", paths.dynamic_config_file)
     if paths.data_dir:

@@ -49,6 +49,7 @@ from zktui.operations.checks.rules.fixes import (
     describe_fix,
     ruled_out_reason,
 )
+from zktui.operations.checks.rules.join_paths import check_join_paths
 from zktui.operations.checks.rules.missing_voters import is_member_host
 from zktui.util.java_properties import parse_properties
 from zktui.util.text import format_count
@@ -67,6 +68,7 @@ def check_discovery(inventory: Inventory) -> Iterable[Check]:
     yield _check_server_lines(inventory)
     yield _check_endpoints(inventory)
     yield _check_resolution(inventory)
+    yield from check_join_paths(inventory)
     yield _check_publish_not_ready(inventory)
     yield _check_dns_cache(inventory)
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from zktui.operations.checks.inventory.cgroup import FIRST_READING, SECOND_READING, CgroupReading, get_reading
+from zktui.core.health.cgroup import CgroupReading, count_periods
+from zktui.operations.checks.inventory.cgroup import FIRST_READING, SECOND_READING, get_reading
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
 from zktui.util.text import format_size
@@ -42,7 +43,7 @@ def _describe_memory(reading: CgroupReading) -> str | None:
     used = format_size(reading.memory)
     if not reading.memory_limit:
         return f"memory {used}, no limit"
-    return f"memory {used} of {format_size(reading.memory_limit)} ({reading.memory / reading.memory_limit:.0%})"
+    return f"memory {used} of {format_size(reading.memory_limit)} ({reading.memory_share:.0%})"
 
 
 def _describe_throttling(first: CgroupReading, second: CgroupReading) -> str | None:
@@ -53,7 +54,5 @@ def _describe_throttling(first: CgroupReading, second: CgroupReading) -> str | N
         return "no CPU limit"
 
     text = f"CPU throttled in {first.throttled_periods / first.periods:.0%} of the periods since its start"
-    if second.periods is None or second.throttled_periods is None or second.periods <= first.periods:
-        return text
-    throttled = second.throttled_periods - first.throttled_periods
-    return f"{text}, and in {throttled} of {second.periods - first.periods} during this check"
+    periods = count_periods(first, second)
+    return text if periods is None else f"{text}, and in {periods.throttled} of {periods.total} during this check"
