@@ -1,5 +1,7 @@
 """What the unasked tests say about a looking member, and when they run."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from tests.tables import for_each, row
@@ -19,6 +21,7 @@ from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.log_quote import LogQuote, QuoteKind
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
+from zktui.maintenance.model.run import RunStatus
 from zktui.monitoring.investigator import investigate
 
 LOOKING = ServerMode.LOOKING
@@ -223,6 +226,17 @@ async def test_no_exec_runs(cut, prepare):
     assert not cut.execs
 
 
+async def test_wait_begins_anew_after_this_processs_run(cut):
+    run = SimpleNamespace(status=RunStatus.PAUSED)
+    vars(cut.session)["maintenance"] = SimpleNamespace(engine=SimpleNamespace(run=run))
+    await cut.watch(60)
+    run.status = RunStatus.DONE
+    await cut.watch(15)
+    assert not cut.execs
+    await cut.watch(10)
+    assert cut.causes == CUT
+
+
 @pytest.mark.parametrize("fields", [{"update_strategy": "OnDelete"}, {"partition": 2, "updated_replicas": 1}])
 async def test_revision_that_never_becomes_current_is_no_rollout(cut, fields):
     cut.change_statefulset(**OLD_AND_NEW, **fields)
@@ -287,6 +301,7 @@ async def test_service_that_lists_only_ready_pods(tmp_path, case, is_ready, serv
     {
         "no such name": row(f"zk-1.{DOMAIN}: Name or service not known", is_named=True, has_exec=False),
         "no reason": row(f"zk-1.{DOMAIN}", is_named=True, has_exec=True),
+        "a wrong domain": row("zk-1.zk-headless", is_named=True, has_exec=True),
         "right after the peer's start": row(f"zk-1.{DOMAIN}", ago=6990, is_named=False, has_exec=True),
         "no member's name": row(f"zk-7.{DOMAIN}", is_named=False, has_exec=True),
     },

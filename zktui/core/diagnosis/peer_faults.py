@@ -11,7 +11,7 @@ from zktui.core.diagnosis.problem import Cause
 from zktui.core.health.investigation import BrokenLink, LinkFault
 from zktui.core.zookeeper.quorum_verifier import is_quorum
 from zktui.core.zookeeper.responses import is_looking, is_responding
-from zktui.core.zookeeper.server_address import normalize_host
+from zktui.core.zookeeper.server_address import host_matches_pod, normalize_host
 from zktui.core.zookeeper.types import Member, ServerMode, VoterView
 from zktui.util.natsort import sort_naturally
 from zktui.util.text import format_time, summarize_names
@@ -94,9 +94,11 @@ def _iter_logged_links(responding: Collection[Member], facts: Facts) -> Iterator
 
 
 def _has_host(member: Member, host: str) -> bool:
+    """The server list of the looking member may differ from the others', for example by a wrong domain."""
     namespace = member.pod.namespace
     own_hosts = (member.server.host, *member.server.extra_hosts) if member.server is not None else ()
-    return normalize_host(host, namespace) in {normalize_host(own, namespace) for own in own_hosts}
+    is_listed = normalize_host(host, namespace) in {normalize_host(own, namespace) for own in own_hosts}
+    return is_listed or host_matches_pod(host, member.pod)
 
 
 def _build_cause(fault: LinkFault, links: Sequence[BrokenLink], facts: Facts) -> Cause:
