@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import enum
 import math
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
@@ -19,6 +20,13 @@ CALM_SECONDS = 60.0
 """After so long without the symptom, a member's next trouble is a new one."""
 MAX_STEP = 2.0
 """The most seconds that one observation stands for, so that a suspended process does not count its absence."""
+MEASURING_SECONDS = 4.0
+"""Slowness has lasted for at least two intervals of readings by the time that it becomes a problem."""
+
+
+class Symptom(enum.Enum):
+    LOOKING = enum.auto()
+    SLOW = enum.auto()
 
 
 @dataclass
@@ -32,9 +40,8 @@ class _Episode:
 
 
 class Inquiry:
-    def __init__(self, *, ends_on_serving: bool) -> None:
-        """With `ends_on_serving`, a member that serves has got rid of the symptom."""
-        self._ends_on_serving = ends_on_serving
+    def __init__(self, symptom: Symptom) -> None:
+        self._symptom = symptom
         self._episodes: dict[str, _Episode] = {}
         """By pod UID."""
         self._troubled: Sequence[Member] = ()
@@ -57,8 +64,9 @@ class Inquiry:
         self._observed_at = facts.now
         continuing = {member.pod.uid for member in self._troubled}
         self._troubled = troubled
+        head_start = MEASURING_SECONDS if self._symptom is Symptom.SLOW else 0.0
         for member in troubled:
-            episode = self._episodes.setdefault(member.pod.uid, _Episode(facts.now))
+            episode = self._episodes.setdefault(member.pod.uid, _Episode(facts.now, head_start))
             episode.seen_at = facts.now
             episode.has_recovered = False
             if member.pod.uid in continuing:
@@ -105,7 +113,7 @@ class Inquiry:
             episode = self._episodes.get(member.pod.uid)
             if episode is None or episode.has_recovered:
                 continue
-            has_joined = self._ends_on_serving and member.role.is_serving
+            has_joined = self._symptom is Symptom.LOOKING and member.role.is_serving
             if has_joined or facts.now - episode.seen_at >= CALM_SECONDS:
                 episode.seconds = 0.0
                 episode.has_recovered = True

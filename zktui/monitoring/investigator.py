@@ -154,9 +154,9 @@ def _may_need_test(problem: Problem) -> bool:
 
 
 def _create_inquiries() -> tuple[Inquiry, Inquiry]:
-    from zktui.monitoring.inquiry import Inquiry  # noqa: PLC0415  # rarely needed
+    from zktui.monitoring.inquiry import Inquiry, Symptom  # noqa: PLC0415  # rarely needed
 
-    return Inquiry(ends_on_serving=True), Inquiry(ends_on_serving=False)
+    return Inquiry(Symptom.LOOKING), Inquiry(Symptom.SLOW)
 
 
 def _create_runner(session: Session) -> RoundRunner:
