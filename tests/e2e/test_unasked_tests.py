@@ -47,8 +47,9 @@ class OwnEnsemble:
         command = [sys.executable, "-m", "zktui", "-n", NAMESPACE, *arguments, "--debug-log", str(self._log)]
         return closing(Terminal(command, self._cluster.build_env(), self._folder, columns=200))
 
-    def count_execs(self):
-        return self._log.read_text().count("exec in ")
+    def has_read_a_cgroup(self):
+        """Every round begins with that. The log has no commands, but grep fails for the other version's files."""
+        return re.search(r"exec in \S+ -> exit code 2 ", self._log.read_text()) is not None
 
     def restart_with(self, *change):
         """Change the template, and replace all pods at once."""
@@ -123,6 +124,7 @@ def test_name_that_does_not_resolve(ensemble):
     with ensemble.open("--plain") as plain, ensemble.drop_packets("zk-0", DNS_TRAFFIC):
         os.kill(find_server_pid(ensemble.get_pod("zk-0")), signal.SIGKILL)  # A JVM keeps the addresses that it has.
         plain.wait_for_text("DNS does not answer", without="is cut", deadline=CLUSTER_DEADLINE)
+        assert ensemble.has_read_a_cgroup()
 
 
 @pytest.mark.weekly
@@ -133,13 +135,12 @@ def test_cpu_limit_that_throttles(ensemble):
 
 
 @pytest.mark.weekly
-def test_rolling_restart_under_a_harmless_limit_gets_no_exec(ensemble):
+def test_rolling_restart_under_a_harmless_limit_gets_no_test(ensemble):
     with ensemble.open("--plain") as plain:
         plain.wait_for_text("3/3")
-        execs = ensemble.count_execs()
         ensemble.kubectl("set", "resources", "sts/zk", "--limits", "cpu=1")
         ensemble.kubectl("rollout", "status", "sts/zk")
         with ensemble.keep_busy():
             time.sleep(2 * PATIENCE_SECONDS)
         assert not re.search("throttles|is cut|resolve|heap", plain.read_screen())
-        assert ensemble.count_execs() == execs
+        assert not ensemble.has_read_a_cgroup()
