@@ -68,6 +68,9 @@ class FakeMembers:
     async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
         return Rejection(403, "Forbidden", f"{command} is not enabled", 0.0)
 
+    async def read_environment(self, ensemble, pod, timeout=4.0):
+        return Rejection(403, "Forbidden", "envi is not enabled", 0.0)
+
     async def search_script(self, ensemble: Ensemble, pod: Pod, path: str) -> Reply[str]:
         return Rejection(404, "NotFound", f"{path} is not a file", 0.0)
 

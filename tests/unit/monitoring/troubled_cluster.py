@@ -65,7 +65,7 @@ class TroubledCluster:
         self.world.store.apply((ConfigUpdate(self.world.key, config, "", self.world.clock.now()),))
 
         self.session = dataclasses.replace(self.world.make_session(state_dir), executor=self, objects=self)
-        self.session.members.send_command = self._send_command
+        self.session.members.read_environment = self._read_environment
         self.investigator = Investigator(self.session)
 
     def change_pod(self, ordinal, **changes):
@@ -125,9 +125,9 @@ class TroubledCluster:
         target = int(host[-1]) - 1 if host.startswith("10.") else int(re.search(r"\d", host)[0])
         return self.blocked.get((int(source[-1]), target, int(port)), REFUSED if port == "2888" else OPEN)
 
-    async def _send_command(self, ensemble, pod, command, timeout=4.0):
-        self.words.append((pod.name, command))
+    async def _read_environment(self, ensemble, pod):
+        self.words.append((pod.name, "envi"))
         if pod.name not in self.heaps:
             return Rejection(403, "Forbidden", "envi is not enabled", 0.0)
         free = 100 - next(self.heaps[pod.name])
-        return Success(f"Environment:\nos.memory.free={free}MB\nos.memory.max=100MB\nos.memory.total=100MB\n", 0.0)
+        return Success({"os.memory.free": f"{free}MB", "os.memory.max": "100MB", "os.memory.total": "100MB"}, 0.0)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import enum
 import re
 import socket
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from zktui.core.interfaces.replies import Reply
@@ -153,6 +153,10 @@ class MemberClient(FourLetterClient, Protocol):
         self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0
     ) -> Reply[tuple[ClientConnection, ...]]:
         """List the member's connections. Only the AdminServer lists the TLS port's. Fails as `read_counters` does."""
+        ...
+
+    async def read_environment(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[Mapping[str, str]]:
+        """Read `envi` or `environment`. Fails as `read_counters` does."""
         ...
 
     async def read_connection_limit(self, ensemble: Ensemble, pod: Pod, timeout: float = 2.0) -> int | None:

@@ -7,17 +7,16 @@ from zktui.core.health.investigation import FullHeap
 from zktui.core.interfaces import Clock, MemberClient, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
-from zktui.util.java_properties import parse_properties
 
 READING_INTERVAL = 1.0
 
 
 async def read_heap(client: MemberClient, ensemble: Ensemble, pod: Pod) -> Reply[HeapReading | None]:
     """The value is None if the server is too old to report its heap."""
-    reply = await client.send_command(ensemble, pod, "envi")
+    reply = await client.read_environment(ensemble, pod)
     if not isinstance(reply, Success):
         return reply
-    return Success(parse_heap(parse_properties(reply.value)), reply.at)
+    return Success(parse_heap(reply.value), reply.at)
 
 
 async def watch_heap(client: MemberClient, clock: Clock, ensemble: Ensemble, pod: Pod) -> FullHeap | None:

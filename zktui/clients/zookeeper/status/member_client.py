@@ -6,13 +6,14 @@ import asyncio
 import math
 import time
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, TypeVar
 
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.cons import parse_cons
+from zktui.clients.zookeeper.admin.environment import ENVIRONMENT
 from zktui.clients.zookeeper.admin.four_letter import RETRY_DELAY, NoReplyError, describe_error, send_word
 from zktui.clients.zookeeper.admin.load_reader import CONNECTIONS, METRICS, LoadQuery, LoadReader
 from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, MemberPoller, PollOutcome
@@ -623,6 +624,9 @@ class PodMemberClient:
         self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0
     ) -> Reply[tuple[ClientConnection, ...]]:
         return await self._read_load(CONNECTIONS, ensemble, pod, timeout)
+
+    async def read_environment(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[Mapping[str, str]]:
+        return await self._read_load(ENVIRONMENT, ensemble, pod, timeout)
 
     async def _read_load(self, query: LoadQuery[T], ensemble: Ensemble, pod: Pod, timeout: float) -> Reply[T]:
         sent_at = self._clock.now()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -83,6 +83,9 @@ class MultiOwnerClient:
         self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0
     ) -> Reply[tuple[ClientConnection, ...]]:
         return await self._members.read_connections(ensemble.get_owner_group(pod), pod, timeout)
+
+    async def read_environment(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[Mapping[str, str]]:
+        return await self._members.read_environment(ensemble.get_owner_group(pod), pod, timeout)
 
     async def read_connection_limit(self, ensemble: Ensemble, pod: Pod, timeout: float = 2.0) -> int | None:
         return await self._members.read_connection_limit(ensemble.get_owner_group(pod), pod, timeout)
