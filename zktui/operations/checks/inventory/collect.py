@@ -115,7 +115,7 @@ async def collect_inventory(
     """Collect the inventory of an ensemble. Never raises, and takes as long as the slowest container.
 
     With `writes`, the write check also runs, after everything else has been read. `tries_paths` adds the election
-    paths, which leave warnings in the servers' logs. `on_progress` gets each step.
+    paths among the voters that serve, which leave warnings in their logs. `on_progress` gets each step.
     """
     on_progress("querying the cluster and the members")
     pod_lookup = await _read_pods(ensemble, clients.cluster)
@@ -176,7 +176,7 @@ async def collect_inventory(
         ),
         read_changed_config_maps(inspector.reads, ensemble, pods, reports),
         read_data_size(clients.members, ensemble, pods, reports),
-        inspector.try_paths(members if tries_paths else (), config.value),
+        inspector.try_paths(members, config.value, among_serving=tries_paths),
     )
     inspections = {name: _with_data_size(inspection, data_bytes) for name, inspection in inspections.items()}
     inspections = await _add_log_tails(ensemble, running, inspections, clients.logs)

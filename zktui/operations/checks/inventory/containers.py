@@ -63,12 +63,15 @@ class ContainerInspector:
 
         return replace(inspection, commands={**inspection.commands, **trials})
 
-    async def try_paths(self, members: Sequence[Member], config: EnsembleConfig | None) -> PathResults:
+    async def try_paths(
+        self, members: Sequence[Member], config: EnsembleConfig | None, *, among_serving: bool
+    ) -> PathResults:
         """Try the election paths together with `inspect`. A path without a result is left to an exec of its own."""
         if config is None:
             return {}
         pods = [member.pod for member in members]
-        trial = PathTrial(iter_paths(list_up_voters(members, config), config), pods, moving_nodes=())
+        voters = list_up_voters(members, config) if among_serving else []
+        trial = PathTrial(iter_paths(voters, config), pods, moving_nodes=())
         join_trial = JoinTrial(members, config)
         replies = await asyncio.gather(*(self._try_paths_from(pod, trial, join_trial) for pod in pods))
         outcomes = {attempt: outcome for reply in replies for attempt, outcome in reply.items()}

@@ -28,7 +28,8 @@ async def test_result(tmp_path, mode, targets, lookup, expected):
     cluster.block([0], targets)
     cluster.lookup_answers["zk-0"] = lookup
     (view,) = cluster.poll().ensembles
-    paths = await ContainerInspector(view.ensemble, cluster, cluster.world.clock).try_paths(view.members, view.config)
+    inspector = ContainerInspector(view.ensemble, cluster, cluster.world.clock)
+    paths = await inspector.try_paths(view.members, view.config, among_serving=False)
     inventory = Inventory(
         ensemble=view.ensemble, timestamp=0.0, members=view.members, config=Lookup(view.config, ""), paths=paths
     )
