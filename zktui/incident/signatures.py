@@ -54,7 +54,7 @@ def _with_distinct_values(template: str, limit: int = 4) -> Callable[[Sequence[s
 
 
 def describe_expiries(count: int) -> str:
-    return f"Expired {format_count(count, 'session')}; ephemeral znodes deleted"
+    return f"Expired {format_count(count, 'session')}, with any ephemeral znodes"
 
 
 def is_expiry_wave(count: int) -> bool:

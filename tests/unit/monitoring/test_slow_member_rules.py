@@ -8,7 +8,7 @@ from tests.tables import for_each, row
 from tests.ui.fakes import TIMESTAMP
 from tests.unit.core.diagnosis.faults import SERVER
 from tests.unit.monitoring.troubled_cluster import THROTTLED, TroubledCluster, format_cgroup
-from zktui.core.diagnosis.problem import drop_repetitions
+from zktui.core.diagnosis.repetitions import drop_repetitions
 from zktui.core.health.model import MemberHealth, Signal, SignalLevel
 from zktui.core.interfaces import NoResponse
 

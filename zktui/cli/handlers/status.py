@@ -6,7 +6,7 @@ import asyncio
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.select_ensemble import build_no_ensemble_error, describe_keepers
@@ -14,22 +14,14 @@ from zktui.cli.handlers.status_json import build_status_document
 from zktui.cli.handlers.status_text import format_status
 from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
-from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
+from zktui.core.diagnosis.diagnose import Diagnosis
 from zktui.core.interfaces import Success
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Member, ServerMode
-from zktui.monitoring.activity import Leases, read_activity, read_leases
-from zktui.monitoring.client_access import Accesses, read_access
-from zktui.monitoring.combined_health import combine_healths
-from zktui.monitoring.investigator import investigate
-from zktui.monitoring.member_lookups import MemberLookups
-from zktui.monitoring.quick_health import read_quick_health
-from zktui.monitoring.recent_history import read_history
-from zktui.readers.failures.evictions import EvictionReader
+from zktui.monitoring.quick_diagnosis import NamespaceFacts, read_diagnosis, read_early
 from zktui.readers.load.client_count import recount_clients
 from zktui.readers.waits import (
     FIRST_POLL_TIMEOUT,
-    LIST_TIMEOUT,
     STALL_THRESHOLD,
     find_responding_uids,
     has_responded,
@@ -59,25 +51,21 @@ TLS_ATTEMPTS = 3
 """The number of timeouts allowed for a member that may be slow over TLS, before it is reported as unresponsive."""
 
 
-class _EarlyReads(NamedTuple):
-    leases: Leases
-    accesses: Accesses
-
-
 async def run_status(session: Session, output: str = "text", *, explain: bool = False) -> int:
     """Print the status and return the exit code. Raises ZktuiError if there is no ensemble.
 
     The code is 0 if every ensemble has a quorum, 3 if one has none or is unknown, and 4 if a permission is missing.
     """
-    early_read = asyncio.create_task(_read_early(session))
+    early_read = asyncio.create_task(read_early(session))
     try:
         responded = await _wait_for_members(session)
         explanation = await _read_explanation(session) if explain else None
         view = await _recount_clients(session, await wait_for_fresh_view(session.store, session.clock, responded))
-        early = await early_read if view.ensembles else _EarlyReads(leases={}, accesses={})
+        early = await early_read if view.ensembles else NamespaceFacts()
     finally:
         early_read.cancel()
-    diagnosis = await _read_diagnosis(session, view, early)
+    # A script may call `status` all the time, and must not cause an exec each time.
+    diagnosis = await read_diagnosis(session, view, early, may_exec=sys.stdout.isatty())
 
     if not view.ensembles:
         if explanation is not None:
@@ -104,43 +92,6 @@ async def _wait_for_members(session: Session) -> set[str]:
     with suppress(TimeoutError):
         await session.store.wait_for(_is_leader_settled, LEADER_TIMEOUT)
     return responded
-
-
-async def _read_early(session: Session) -> _EarlyReads:
-    """Read the Leases and the Services while the members are polled, so that they add no round trip."""
-    with suppress(TimeoutError):
-        await session.store.wait_for(lambda view: bool(view.ensembles), LIST_TIMEOUT)
-    view = session.store.get_view()
-    leases, accesses = await asyncio.gather(read_leases(session, _list_namespaces(view)), read_access(session, view))
-    return _EarlyReads(leases, accesses)
-
-
-async def _read_diagnosis(session: Session, view: ClusterView, early: _EarlyReads) -> Diagnosis:
-    late = replace(view, ensembles=tuple(e for e in view.ensembles if e.key not in early.accesses))
-    late_leases, late_accesses = await asyncio.gather(
-        read_leases(session, _list_namespaces(view) - early.leases.keys()), read_access(session, late)
-    )
-    accesses = {**early.accesses, **late_accesses}
-    activity = await read_activity(session, view, {**early.leases, **late_leases})
-    lookups, quick_healths, histories, evictions = await asyncio.gather(
-        MemberLookups(session).read(view),
-        read_quick_health(session, view),
-        read_history(session, view, activity),
-        EvictionReader(session.objects, session.clock).read(view),
-    )
-
-    healths = combine_healths(view, quick_healths, accesses, histories, evictions, investigations={})
-    diagnosis = diagnose_all(view, lookups, activity, healths)
-    if not sys.stdout.isatty():  # A script may call `status` all the time, and must not cause an exec each time.
-        return diagnosis
-
-    investigations = await investigate(session, view, diagnosis, activity)
-    healths = combine_healths(view, quick_healths, accesses, histories, evictions, investigations)
-    return diagnose_all(view, lookups, activity, healths)
-
-
-def _list_namespaces(view: ClusterView) -> set[str]:
-    return {ensemble.key.namespace for ensemble in view.ensembles}
 
 
 async def _list_permission_errors(session: Session, view: ClusterView) -> list[str]:

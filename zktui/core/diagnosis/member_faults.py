@@ -8,7 +8,7 @@ from zktui.core.diagnosis.causes import explain_container, find_cause
 from zktui.core.diagnosis.evictions import explain_eviction
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.member_state import DownState
-from zktui.core.diagnosis.peer_faults import explain_peer_fault
+from zktui.core.diagnosis.peer_faults import explain_peer_fault, names_unknown_host
 from zktui.core.diagnosis.problem import Cause
 from zktui.core.diagnosis.repetitions import DOWN
 from zktui.core.diagnosis.syncs import explain_sync
@@ -45,9 +45,9 @@ def explain_member(member: Member, state: DownState, facts: Facts) -> MemberFaul
     is_looking = state is DownState.NO_LEADER
     if not fault.has_root_cause and (logged := _explain_quote(quote, facts.timestamp, is_looking=is_looking)):
         return MemberFault(NOT_SERVING if is_looking else DOWN, _add_exit(logged, reported), quote)
-    # The quote of such a member is about the connections that fail as a result.
     if is_looking and (cause := explain_sync(member, facts) or explain_peer_fault(member, facts)):
-        return MemberFault(NOT_SERVING, cause)
+        # Any other quote is about the connections that fail as a result.
+        return MemberFault(NOT_SERVING, cause, quote if names_unknown_host(quote) else None)
     if not fault.has_root_cause and (eviction := explain_eviction(pod, state, facts)):
         return MemberFault(DOWN, eviction, quote)
     return fault

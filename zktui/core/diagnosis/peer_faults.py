@@ -9,6 +9,7 @@ from zktui.core.advice.command_hints import format_kubectl, format_zktui
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.problem import Cause
 from zktui.core.health.investigation import BrokenLink, LinkFault
+from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.quorum_verifier import is_quorum
 from zktui.core.zookeeper.responses import is_looking, is_responding
 from zktui.core.zookeeper.server_address import host_matches_pod, normalize_host
@@ -43,6 +44,10 @@ def explain_peer_fault(member: Member, facts: Facts) -> Cause | None:
         links = outgoing if _is_cut_off(member, outgoing, facts) else [*outgoing, *incoming]
     fault = min(link.fault for link in links)
     return _build_cause(fault, [link for link in links if link.fault is fault], facts)
+
+
+def names_unknown_host(quote: LogQuote | None) -> bool:
+    return quote is not None and any(map(_UNKNOWN_HOST_PATTERN.search, quote.lines))
 
 
 def could_join(member: Member, facts: Facts, unreached: Collection[str] = ()) -> bool:

@@ -184,7 +184,7 @@ def _build_slow_requests(facts: Facts, affected: dict[str, str], cause: Problem 
         subject=facts.ensemble.name,
         summary=f"Requests are {state}",
         figure=figure,
-        next_step="press H in the UI, for the load of each member and the busiest clients.",
+        next_step="look at the load and the busiest clients in the dashboard (H in the UI).",
         place=Place.DASHBOARD,
         is_repetition=facts.view.quorum.health is QuorumHealth.UNKNOWN and bool(facts.view.quorum.late),
     )
@@ -230,7 +230,7 @@ def _iter_expiries(facts: Facts) -> Iterator[Problem]:
 
 def _iter_file_shortages(facts: Facts) -> Iterator[Problem]:
     for name, figure in _map_figures(facts, lambda health: health.open_files).items():
-        next_step = "press H in the UI to look for a client that leaks connections, or raise the limit."
+        next_step = "look for a connection leak in the dashboard (H in the UI), or raise the limit."
         predicate = "is running out of file descriptors"
         problem = _build_problem(FILE_DESCRIPTORS, name, predicate, figure=figure, next_step=next_step)
         yield replace(problem, place=Place.DASHBOARD)

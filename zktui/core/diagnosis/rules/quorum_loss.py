@@ -207,7 +207,8 @@ def _advise_on_election(
 
     culprit = faults.build_culprit(stuck.name)
     survivors = tuple(name for name in advice.survivors if name not in culprit.members)
-    if not survivors and culprit.quote is None:  # The fault lies between the members.
+    is_own_error = culprit.quote is not None and bool(culprit.quote.advice)
+    if not survivors and not is_own_error:  # The fault lies between the members.
         culprit = replace(culprit, clause=None)
     return _blame(culprit, replace(advice, survivors=survivors), down, facts)
 

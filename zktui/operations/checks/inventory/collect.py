@@ -148,9 +148,8 @@ async def collect_inventory(
     certificates: Mapping[str, CertificateReading] = {}
     if measures_health:
         on_progress("measuring the members")
-        clock = clients.clock
-        facts = Facts.from_members(ensemble, members, config.value, now=clock.now(), timestamp=clock.timestamp())
-        health = await measure_health(clients.members, clients.cluster, clock, facts.view)
+        facts = _build_facts(ensemble, members, config.value, clients.clock)
+        health = await measure_health(clients.members, clients.cluster, clients.clock, facts.view)
         certificates = await _read_certificates(facts, resources["services"], word_replies.result(), clients)
 
     on_progress("inspecting the containers")
@@ -183,9 +182,8 @@ async def collect_inventory(
 
     if health.gap is not None and apply_admin_ports(clients.members, ensemble, running, inspections):
         on_progress("measuring the members")
-        clock = clients.clock
-        facts = Facts.from_members(ensemble, members, config.value, now=clock.now(), timestamp=clock.timestamp())
-        health = await measure_health(clients.members, clients.cluster, clock, facts.view)
+        facts = _build_facts(ensemble, members, config.value, clients.clock)
+        health = await measure_health(clients.members, clients.cluster, clients.clock, facts.view)
 
     if writes:
         on_progress("testing writes")
@@ -222,6 +220,10 @@ async def collect_inventory(
         synced=synced.result() | synced_again,
         write_check=write_check,
     )
+
+
+def _build_facts(ensemble: Ensemble, members: tuple[Member, ...], config: EnsembleConfig | None, clock: Clock) -> Facts:
+    return Facts.from_members(ensemble, members, config, now=clock.now(), timestamp=clock.timestamp())
 
 
 def with_standalone_config(
