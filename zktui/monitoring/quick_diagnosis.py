@@ -49,10 +49,12 @@ async def read_diagnosis(session: Session, view: ClusterView, early: NamespaceFa
 
     healths = combine_healths(view, quick_healths, known.accesses, histories, evictions, investigations={})
     diagnosis = diagnose_all(view, lookups, activity, healths)
-    investigations = await investigate(session, view, diagnosis, activity) if may_exec else {}
-    if not investigations:
+    if not may_exec:
         return diagnosis
 
+    investigations = await investigate(session, view, diagnosis, activity)
+    if not investigations:
+        return diagnosis
     healths = combine_healths(view, quick_healths, known.accesses, histories, evictions, investigations)
     return diagnose_all(view, lookups, activity, healths)
 

@@ -306,10 +306,9 @@ async def _add_notes(
     ensemble: Ensemble, members: tuple[Member, ...], config: EnsembleConfig | None, clients: InventoryClients
 ) -> tuple[Member, ...]:
     """Return the members, with the reason why each is down in its note."""
-    clock = clients.clock
-    facts = Facts.from_members(ensemble, members, config, now=clock.now(), timestamp=clock.timestamp())
+    facts = _build_facts(ensemble, members, config, clients.clock)
     down = [suspect for suspect in find_suspects(facts) if suspect.member is not None and suspect.member.is_down]
-    lookups = await LookupReader(clients.logs, clock, clients.objects).read_all(down)
+    lookups = await LookupReader(clients.logs, clients.clock, clients.objects).read_all(down)
     problems = diagnose(replace(facts, lookups=lookups))
     return tuple(add_note(member, problems) for member in members)
 
