@@ -56,6 +56,22 @@ async def test_elections_name_a_heap_that_runs_out_without_a_restart(scene):
     assert problem.next_step.startswith("raise the heap size")
 
 
+async def test_member_that_is_looking_comes_after_the_elections_while_they_go_on(scene):
+    await scene.update()
+    for epoch, leader in enumerate(LEADERS, 13):
+        await elect(scene, leader, epoch)
+
+    async def list_problems():
+        scene.world.poll(ServerMode.LOOKING, FOLLOWER, LEADER, zxid=(15 << 32) + 9)
+        await scene.update()
+        return list(scene.problems)
+
+    assert await list_problems() == [ELECTIONS, ("member-down", "zk-0")]
+    assert "DNS" not in scene.problems["member-down", "zk-0"].next_step
+    scene.advance(61)
+    assert await list_problems() == [("member-down", "zk-0"), ELECTIONS]
+
+
 async def test_failed_attempts_raise_the_epoch_but_count_as_one_election(scene):
     await scene.update()
     for _ in range(5):

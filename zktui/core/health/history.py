@@ -12,6 +12,8 @@ from zktui.core.logs.advice import KnownError
 HISTORY_SECONDS = 600.0
 MIN_ELECTIONS = 3
 """The number of unexplained elections that is a problem."""
+AFTERMATH_SECONDS = 60.0
+"""For so long after the last of those, they explain a member that is looking."""
 
 
 class SyncState(enum.Enum):
@@ -53,3 +55,10 @@ class RecentHistory(Struct, frozen=True, kw_only=True):
     """By pod UID."""
     client_faults: tuple[ClientFault, ...] = ()
     error: RecurringError | None = None
+
+    @property
+    def has_repeated_elections(self) -> bool:
+        return len(self.elections) >= MIN_ELECTIONS
+
+    def are_elections_ongoing(self, timestamp: float) -> bool:
+        return self.has_repeated_elections and timestamp - self.elections[-1] < AFTERMATH_SECONDS

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from zktui.core.logs.advice import find_advice
+from zktui.core.logs.advice import find_advice, find_known_error
 from zktui.core.logs.excerpts import Excerpt
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.log_quote import LogQuote, QuoteKind
@@ -53,6 +53,26 @@ def select_quote(excerpts: Sequence[Excerpt]) -> LogQuote | None:
     if not current:
         return None
 
+    latest = _select_latest(current)
+    if latest.advice:
+        return latest
+    return _find_fatal_error(current, since=latest.timestamp - MAX_WARNING_AGE) or latest
+
+
+def _find_fatal_error(excerpts: Sequence[Excerpt], since: float) -> LogQuote | None:
+    """Return the last well-known error. A server may log it as a warning, and what follows from it as errors."""
+    for excerpt in reversed(excerpts):
+        if excerpt.timestamp < since:
+            break
+        if not excerpt.is_error and not excerpt.has_exception:
+            continue
+        known = find_known_error("\n".join(excerpt.texts[:MAX_LINES]))
+        if known is not None and known.is_fatal:
+            return _build_quote(QuoteKind.ERROR if excerpt.is_error else QuoteKind.WARNING, excerpt.texts, excerpt)
+    return None
+
+
+def _select_latest(current: Sequence[Excerpt]) -> LogQuote:
     warning = _find_last_warning(current)
     error_index = max((index for index, excerpt in enumerate(current) if excerpt.is_error), default=None)
     if error_index is not None:

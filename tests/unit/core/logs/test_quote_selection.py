@@ -16,6 +16,7 @@ FRAME = "\tat org.sample.Store.open(Store.java:7)"
 EXIT = [INFO + "ZooKeeper audit is disabled.", ERROR + "Exiting JVM with code 1"]
 OUTER = "org.sample.StoreException: cannot open"
 INNER = "Caused by: java.io.IOException: stale handle"
+FULL = "java.io.IOException: No space left on device"
 TRACE = [OUTER, FRAME, "Caused by: org.sample.MiddleException", FRAME, INNER, "\t... 2 more"]
 CASES = {
     "innermost cause": ([ERROR + "Earlier", INFO + "x", ERROR + "Failed", *TRACE, *EXIT], ["Failed", OUTER, INNER]),
@@ -48,6 +49,18 @@ CASES = {
     "jvm log": (["[0.1s][error][logging] No file", "[0.1s][error][logging] No output"], ["No file", "No output"]),
     "heap": ([INFO + "Loading", "java.lang.OutOfMemoryError: heap", FRAME], ["java.lang.OutOfMemoryError: heap"]),
     "exception without a message": (["a.BException", FRAME, "\tat a.C.d(C)"], [f"a.BException {FRAME.strip()}"]),
+    "known cause in a warning": (
+        [WARN + "Cannot follow", FULL, FRAME, ERROR + "Cannot send", OUTER, FRAME],
+        ["Cannot follow", FULL],
+    ),
+    "known cause before its consequence": (
+        [ERROR + "Cannot write", FULL, FRAME, ERROR + "Cannot send", OUTER, FRAME],
+        ["Cannot write", FULL],
+    ),
+    "known error that stops no server": (
+        [WARN + "Bad client", "java.security.cert.CertificateExpiredException: x", ERROR + "Failed", OUTER, FRAME],
+        ["Failed", OUTER],
+    ),
     "recovered": ([ERROR + "Failed", INFO + "Starting quorum peer"], ["Starting quorum peer"]),
 }
 
@@ -110,3 +123,9 @@ def test_quote_of_any_log_is_short_and_printable(seed):
     result = quote(*(rng.choice(pool) + rng.choice(endings) for _ in range(rng.randrange(30))), INFO + "End")
     assert 1 <= len(result.lines) <= 3
     assert all(line.isprintable() and len(line) <= MAX_LINE_CHARS for line in result.lines)
+
+
+def test_known_error_of_long_ago_gives_way_to_the_last_error():
+    texts = {"08:12:59": [ERROR + "Cannot write", FULL], "08:15:00": [ERROR + "Failed", OUTER]}
+    lines = [LogLine("zk-0", "uid", f"2026-03-02T{time}Z", text) for time in texts for text in texts[time]]
+    assert select_quote(list_excerpts(lines)).lines == ("Failed", OUTER)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from zktui.core.advice.command_hints import format_zktui
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.problem import Cause, Problem, Severity, SubjectKind
-from zktui.core.health.history import MIN_ELECTIONS, ClientFault, ClientFaultKind, RecurringError
+from zktui.core.health.history import ClientFault, ClientFaultKind, RecurringError
 from zktui.core.logs.advice import find_known_error
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.util.structs import replace
@@ -45,15 +45,14 @@ _CLIENT_FAULTS = {
 
 def find_repeated_problems(facts: Facts) -> Iterator[Problem]:
     history = facts.health.history
-    has_elections = len(history.elections) >= MIN_ELECTIONS
-    if has_elections:
+    if history.has_repeated_elections:
         yield _build_elections_problem(facts)
     if facts.view.quorum.health is QuorumHealth.NO_QUORUM:
         return
 
     for fault in history.client_faults:
         yield _build_client_problem(fault, facts)
-    if history.error is not None and not has_elections:  # Each election causes errors.
+    if history.error is not None and not history.has_repeated_elections:  # Each election causes errors.
         yield from _iter_error_problem(history.error, facts)
 
 

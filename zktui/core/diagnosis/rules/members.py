@@ -50,16 +50,21 @@ def find_down_members(facts: Facts) -> Iterator[Problem]:
     explained = advice.explained if advice is not None else ()
     is_any_stopped = any(state.is_stopped for state, _ in states) or any(iter_missing_voters(facts))
     is_leader_blocked = is_any_stopped and facts.view.quorum.health is QuorumHealth.NO_QUORUM
+    are_elections_ongoing = facts.health.history.are_elections_ongoing(facts.timestamp)
     for state, member in sorted(states, key=lambda entry: entry[0]):
         problem = _build_down_problem(member, state, facts)
         only_lacks_leader = state is DownState.NO_LEADER and problem.cause is None
         if only_lacks_leader and is_leader_blocked:
-            problem = replace(
-                problem, severity=Severity.INFO, next_step="bring back the members that are down.", command=None
-            )
+            problem = _as_consequence(problem, "bring back the members that are down.")
+        elif only_lacks_leader and are_elections_ongoing:
+            problem = _as_consequence(problem, "find out why the elections repeat.")
         if member.pod.name in explained or (only_lacks_leader and explained):
             problem = replace(problem, is_repetition=True)
         yield _attribute_to_run(problem, state, facts)
+
+
+def _as_consequence(problem: Problem, next_step: str) -> Problem:
+    return replace(problem, severity=Severity.INFO, next_step=next_step, command=None)
 
 
 def find_missing_members(facts: Facts) -> Iterator[Problem]:
