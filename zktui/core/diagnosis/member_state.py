@@ -20,6 +20,8 @@ STARTUP_SECONDS = 60.0
 """The age below which a container that is not Ready counts as starting rather than as hung."""
 CRASH_STATUSES = ("CrashLoopBackOff", "Error", "OOMKilled")
 NETWORK_CHECK = "check DNS and the quorum ports between the members."
+_KUBELET_ERROR = "error dialing backend"
+"""The API server's words for a kubelet that it cannot reach."""
 
 
 class DownState(enum.IntEnum):
@@ -158,10 +160,20 @@ def describe_remedy(down: DownMember, facts: Facts) -> str:
             return f"check the replicas and events of {join_names(facts.ensemble.owner_names)}."
         case DownState.NO_LEADER:
             return f"wait for the election. If it takes over 30s, {NETWORK_CHECK}"
+        case DownState.NO_CONTACT if node := _find_unreachable_node(down, facts):
+            return f"check node {node}, because the API server cannot reach its kubelet."
         case DownState.NO_CONTACT:
             return f"check that you can port-forward to {name}, and that it allows the srvr command."
         case _:
             return f"check the events of pod {name}."
+
+
+def _find_unreachable_node(down: DownMember, facts: Facts) -> str | None:
+    """A node that has failed stays Ready for most of a minute. Until then, only the polls' error shows it."""
+    for member in facts.members:
+        if member.pod.name == down.name and _KUBELET_ERROR in member.report.error:
+            return member.pod.node
+    return None
 
 
 def describe_node_remedy(pod: Pod, node: str) -> str:
@@ -181,6 +193,8 @@ def format_inspect_command(down: DownMember, facts: Facts) -> str:
         return format_zktui("check", "deploy", "--ensemble", ensemble.name, namespace=ensemble.namespace)
     if down.state is DownState.NODE_DOWN:
         return format_kubectl("describe", "node", facts.find_dead_node(pod) or pod.node)
+    if down.state is DownState.NO_CONTACT and (node := _find_unreachable_node(down, facts)):
+        return format_kubectl("describe", "node", node)
 
     container = ensemble.get_log_container(pod)
     if down.state is DownState.NO_LEADER:  # Its last lines are about the clients that it turns away.

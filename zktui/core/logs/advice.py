@@ -40,6 +40,19 @@ _KNOWN_ERRORS = (
         advice="Raise the heap size, and the memory limit with it",
     ),
     KnownError(
+        pattern=r"(?:Unable to create|Cannot write to) (?:data|snap) directory"
+        r"|version-2/\S+ \((?:Permission denied|Read-only file system)\)",
+        reason="DataNotWritable",
+        fault="the data directory is not writable",
+        advice="Compare the volume's owner with runAsUser and fsGroup, and check that it is neither full nor read-only",
+    ),
+    KnownError(
+        pattern=r"IOException: CRC check failed",
+        reason="CorruptLog",
+        fault="a transaction log is corrupt",
+        advice="Copy the data directory before you change anything in it",
+    ),
+    KnownError(
         pattern=r"No snapshot found, but there are log entries",
         reason="NoSnapshot",
         fault="there are transaction logs, but no snapshot",

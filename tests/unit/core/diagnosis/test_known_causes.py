@@ -10,7 +10,7 @@ from zktui.cli.handlers.status_text import format_problems
 from zktui.core.diagnosis.diagnose import diagnose_all
 from zktui.core.diagnosis.facts import Lookup
 from zktui.core.diagnosis.repetitions import drop_repetitions
-from zktui.core.interfaces.deltas import SourceKind
+from zktui.core.interfaces.deltas import PollResult, SourceKind
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.logs.advice import find_advice
 from zktui.core.zookeeper.log_quote import LogQuote, QuoteKind
@@ -85,6 +85,45 @@ def test_logged_error_is_not_blamed_without_reason(last_exit, logged, expected):
     (problem,) = diagnose(world, {"zk-0": logged})
 
     assert problem.cause.text.startswith(expected)
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("DatadirException: Unable to create data directory /data/version-2", "the data directory is not writable"),
+        ("FileNotFoundException: /data/version-2/log.1 (Read-only file system)", "the data directory is not writable"),
+        ("FileNotFoundException: /logs/zookeeper.log (Read-only file system)", "exit code 1"),
+        ("java.io.IOException: CRC check failed", "a transaction log is corrupt"),
+    ],
+)
+def test_faults_of_the_data_directory(line, expected):
+    world = make_world()
+    crash(world, 0)
+    world.poll(UNREACHABLE, LEADER, FOLLOWER)
+
+    (problem,) = diagnose(world, {"zk-0": quote(line)})
+
+    assert problem.cause.text.startswith(expected)
+
+
+@pytest.mark.parametrize(
+    ("error", "next_step", "command"),
+    [
+        ("error dialing backend: dial tcp 192.0.2.1:10250: no route to host", "check node node-1", "describe node"),
+        ("srvr is not enabled", "check that you can port-forward", "describe pod"),
+    ],
+)
+def test_unreachable_kubelet_points_to_its_node_while_that_is_still_ready(error, next_step, command):
+    world = make_world()
+    world.poll(FOLLOWER, LEADER, FOLLOWER)
+    report = world.store.rebuild_view().ensembles[0].members[0].report
+    unknown = replace(report, mode=ServerMode.UNKNOWN, error=error)
+    world.store.apply((PollResult(world.key, (unknown,), world.clock.now()),))
+
+    (problem,) = diagnose(world)
+
+    assert problem.next_step.startswith(next_step)
+    assert command in problem.command
 
 
 def test_member_that_serves_between_restarts_has_the_logged_cause():
