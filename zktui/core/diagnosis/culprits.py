@@ -10,7 +10,7 @@ from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.member_faults import MemberFault, explain_member
 from zktui.core.diagnosis.member_state import DownState, find_down_state
 from zktui.core.diagnosis.problem import Cause
-from zktui.core.diagnosis.repetitions import describe_members, identify_reason, join_causes
+from zktui.core.diagnosis.repetitions import describe_members, identify_reason, join_causes, share_quote
 from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.types import Member
 
@@ -62,5 +62,5 @@ class VoterFaults:
             cause=join_causes(causes),
             members=tuple(alike),
             clause=describe_members(list(alike), (own.predicate for own in alike.values())),
-            quote=fault.quote,
+            quote=share_quote(fault.quote, list(alike)),
         )

@@ -59,6 +59,13 @@ def join_causes(causes: dict[str, Cause]) -> Cause:
     return replace(first, text=re.sub(r"\bits (?=\w+ probe)", "their ", first.text), evidence=evidence)
 
 
+def share_quote(quote: LogQuote | None, names: Sequence[str]) -> LogQuote | None:
+    """Return the quote of the first named member, for a line about all of them."""
+    if quote is None or len(names) == 1:
+        return quote
+    return replace(quote, member=names[0])
+
+
 def _identify_failure(problem: Problem) -> Hashable | None:
     is_member_state = problem.kind is SubjectKind.MEMBER and problem.summary.startswith(f"{problem.subject} ")
     if not is_member_state or problem.figure is not None or problem.explanation is None:
@@ -86,6 +93,7 @@ def _join(group: Sequence[Problem]) -> Problem:
         summary=describe_members(names, map(_get_predicate, group)),
         cause=join_causes(causes) if causes else None,
         evidence=_join_evidence({problem.subject: problem.evidence for problem in group}),
+        quote=share_quote(first.quote, names),
         caution=" ".join(cautions) or None,
     )
 

@@ -41,11 +41,15 @@ class LogQuote(Struct, frozen=True):
     """Whether the lines were written long before the failure, so that the label gives their age or their time."""
     failed_at: float | None = None
     """When the failure began, if that is known. An age counts up to this time, so that the label never changes."""
+    member: str | None = None
+    """Whose log it is, if the quote stands for several members."""
 
     @property
     def label(self) -> str:
         if self.init_container:
             label = f"{self.kind} in the log of init container {self.init_container}"
+        elif self.member is not None:
+            label = f"{self.kind} in the {'previous log' if self.is_previous else 'log'} of {self.member}"
         elif self.is_previous:
             label = f"{self.kind} in its previous log"
         else:

@@ -198,6 +198,20 @@ def test_members_that_fail_alike_share_a_line_under_a_quorum():
     assert len(problems) == 2
 
 
+def test_shared_line_says_whose_log_it_quotes():
+    world = make_world()
+    world.set_ensemble(members=5, leader=2, nodes=5)
+    crash(world, 0)
+    crash(world, 1)
+    world.poll(UNREACHABLE, UNREACHABLE, LEADER, FOLLOWER, FOLLOWER)
+
+    problems = diagnose(world, dict.fromkeys(("zk-0", "zk-1"), quote(NO_HEAP)))
+
+    (shown,) = drop_repetitions(problems)
+    assert shown.quote.label.endswith("in the log of zk-0")
+    assert all(problem.quote.label.endswith("in its log") for problem in problems)
+
+
 def test_equal_exit_codes_with_different_errors_stay_apart():
     world = make_world()
     world.set_ensemble(members=5, leader=2, nodes=5)
