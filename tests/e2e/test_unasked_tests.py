@@ -21,6 +21,7 @@ from tests.scenarios.extra_ensembles import run_kubectl
 from tests.scenarios.faults import find_server_pid
 from tests.scenarios.terminal import Terminal
 from zktui.core.diagnosis.open_questions import PATIENCE_SECONDS
+from zktui.core.health.heap import WINDOW_SECONDS
 
 NAMESPACE = "unasked"
 MEMBERS = ("zk-0", "zk-1", "zk-2")
@@ -69,6 +70,33 @@ class OwnEnsemble:
             finally:
                 subprocess.run([*nft, "delete table inet cut"], check=True)
 
+    def fill(self, megabytes):
+        with closing(KazooClient(self.get_pod("zk-0")["status"]["podIP"], timeout=DEADLINE)) as client:
+            client.start(DEADLINE)
+            for _ in range(50 * megabytes):
+                client.create("/item-", b"x" * 20_000, sequence=True)
+            client.stop()
+
+    @contextmanager
+    def keep_pausing(self, name):
+        """Stop the server as the collections of a heap of many gigabytes would."""
+        pid = find_server_pid(self.get_pod(name))
+        stopped = threading.Event()
+
+        def pause():
+            while not stopped.wait(0.5):
+                os.kill(pid, signal.SIGSTOP)
+                time.sleep(0.9)
+                os.kill(pid, signal.SIGCONT)
+
+        thread = threading.Thread(target=pause)
+        thread.start()
+        try:
+            yield
+        finally:
+            stopped.set()
+            thread.join()
+
     @contextmanager
     def keep_busy(self):
         stopped = threading.Event()
@@ -82,6 +110,7 @@ class OwnEnsemble:
                     for result in [client.set_async("/", b"x" * 2000) for _ in range(20)]:
                         result.get(timeout=DEADLINE)
             client.stop()
+            client.close()
 
         writers = [threading.Thread(target=write, daemon=True) for _ in MEMBERS]
         for writer in writers:
@@ -90,6 +119,8 @@ class OwnEnsemble:
             yield
         finally:
             stopped.set()
+            for writer in writers:
+                writer.join(DEADLINE)
 
 
 @pytest.fixture
@@ -132,6 +163,22 @@ def test_cpu_limit_that_throttles(ensemble):
     ensemble.restart_with("set", "resources", "sts/zk", "--limits", "cpu=50m")
     with ensemble.keep_busy(), ensemble.open() as ui:
         ui.wait_for_text("the CPU limit (50m) throttles", deadline=CLUSTER_DEADLINE)
+
+
+@pytest.mark.weekly
+def test_pauses_name_the_heap_only_once_it_stays_full(live_cluster, short_tmp_path):
+    with own_namespace(live_cluster, NAMESPACE, short_tmp_path) as deploy:
+        deploy(3, "--cpu", "50m", "--heap", "96M")
+        ensemble = OwnEnsemble(live_cluster, short_tmp_path)
+        with ensemble.keep_busy(), ensemble.keep_pausing("zk-1"), ensemble.open("--plain") as plain:
+            plain.wait_for_text("zk-1 keeps pausing")
+            wait_for("the first round of tests", ensemble.has_read_a_cgroup)
+            time.sleep(WINDOW_SECONDS + 5)
+            assert "stays full" not in plain.read_screen()
+
+        ensemble.fill(megabytes=64)
+        with ensemble.keep_busy(), ensemble.keep_pausing("zk-1"), ensemble.open("--plain") as plain:
+            plain.wait_for_text(re.compile("the heap of .*zk-1.* stays full"), deadline=DEADLINE + 2 * WINDOW_SECONDS)
 
 
 @pytest.mark.weekly
