@@ -87,8 +87,9 @@ class SilenceTest:
         kubeconfig = str(self.rng.choice(self.kubeconfigs))
         (ensemble,) = self.cluster.zktui("status", "-o", "json", KUBECONFIG=kubeconfig).json()["ensembles"]
         incident = self.cluster.zktui("incident", "--since", "5s", "-o", "json", KUBECONFIG=kubeconfig).json()
-        for problem in (*ensemble["problems"], *incident["problems"]):
-            self.alarms.append(f"{time.strftime('%X')} status or incident: {problem['message']}")
+        for command, document in (("status", ensemble), ("incident", incident)):
+            for problem in document["problems"]:
+                self.alarms.append(f"{time.strftime('%X')} {command}: {problem['message']}")
 
         for event in incident["events"]:
             if event["kind"] in ("repeated", "digest", "oversized", "auth", "quota"):

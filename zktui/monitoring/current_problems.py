@@ -13,6 +13,7 @@ from zktui.monitoring.combined_health import combine_healths
 from zktui.monitoring.member_lookups import MemberLookups
 from zktui.readers.failures.evictions import EvictionReader
 from zktui.readers.health.measure import measure_health
+from zktui.readers.waits import wait_for_fresh_view
 from zktui.session import Session
 from zktui.util.structs import replace
 
@@ -25,7 +26,8 @@ async def measure_problems(session: Session, key: EnsembleKey) -> tuple[Problem,
         measure_health(session.members, session.cluster, session.clock, ensemble), read_leases(session, [key.namespace])
     )
 
-    cluster = session.store.rebuild_view()
+    # On a slow link, the measurement delays the polls, and their age would make the quorum unknown.
+    cluster = await wait_for_fresh_view(session.store, session.clock)
     view = replace(cluster, ensembles=(cluster.get_ensemble(key) or ensemble,))
     lookups, activity, accesses, evictions = await asyncio.gather(
         MemberLookups(session).read(view),
