@@ -105,7 +105,7 @@ async def run_socket_test(container: RunningContainer, args: list[str]) -> Comma
     """Emulate `timeout SECONDS bash -c 'exec 3<>"/dev/$0/$1/$2"' PROTOCOL HOST PORT`, within the demo's addresses."""
     match args:
         case [seconds, "bash", "-c", script, protocol, host, port] if (
-            _SOCKET_SCRIPT in script and (seconds + port).isdigit()
+            _SOCKET_SCRIPT in script and seconds.isdecimal() and port.isdecimal()
         ):
             pass
         case _:

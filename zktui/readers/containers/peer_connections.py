@@ -24,11 +24,6 @@ from zktui.core.zookeeper.peer_paths import (
 CONNECT_TIMEOUT = 3
 EXEC_TIMEOUT = CONNECT_TIMEOUT + 3.0
 
-# Unlike `nc -z`, bash tells a refusal from a drop. Opening a UDP socket resolves the name, and sends nothing to it.
-_TRY_FUNCTION = (
-    """t() { e=$(timeout "$w" bash -c 'LC_ALL=C; exec 3<>"/dev/$0/$1/$2"' "$2" "$3" "$4" 2>&1); """
-    r"""echo "#$1 $? $e" | tr '\n' ' '; }"""
-)
 _OUTPUT_PATTERN = re.compile(r"#(\d+) (\d+) ([^#]*)")
 _HOST_PATTERN = re.compile(r"[\w.:-]{1,253}", re.ASCII)
 _LOCAL_HOSTS = ("localhost", "127.0.0.1", "::1")
@@ -109,7 +104,15 @@ def _build_script(paths: Sequence[PeerPath], seconds: int) -> str:
     for index, path in enumerate(paths):
         protocol = "udp" if path.kind is PathKind.NAME else "tcp"
         calls.append(shlex.join(("t", str(index), protocol, path.host, str(path.port))))
-    return f"w={seconds}; {_TRY_FUNCTION}; {' & '.join(calls)} & wait"
+    return f"{_build_try_function(seconds)}; {' & '.join(calls)} & wait"
+
+
+def _build_try_function(seconds: int) -> str:
+    """Unlike `nc -z`, bash tells a refusal from a drop. Opening a UDP socket resolves the name, and sends nothing."""
+    return (
+        f"""t() {{ e=$(timeout {seconds} bash -c 'LC_ALL=C; exec 3<>"/dev/$0/$1/$2"' "$2" "$3" "$4" 2>&1); """
+        r"""echo "#$1 $? $e" | tr '\n' ' '; }"""
+    )
 
 
 def _classify(kind: PathKind, exit_code: str, error: str) -> PathResult:
