@@ -9,7 +9,9 @@ from tests.local_shell import LocalExecutor
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Success
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.peer_paths import PathKind, PathStatus, Peer, PeerPath
-from zktui.readers.containers.peer_connections import PathClient, try_paths
+from zktui.demo.kubelet.container import CommandResult
+from zktui.demo.kubelet.exec_shell import Shell, parse_script
+from zktui.readers.containers.peer_connections import CONNECT_TIMEOUT, PathClient, try_paths
 
 HOST = "127.0.0.2"
 SOURCE, TARGET = (Peer(PodKey("default", f"zk-{n}", f"uid-{n}"), n + 1, 0) for n in (1, 0))
@@ -50,6 +52,21 @@ async def test_connections_carry_no_data_and_only_a_failure_is_repeated(tmp_path
         listening.setblocking(False)
         with pytest.raises(BlockingIOError):
             listening.accept()
+
+
+async def test_shell_of_the_demo_cluster_runs_the_script(tmp_path):
+    executor = LocalExecutor(tmp_path)
+    await judge(executor, make_path(NAME))
+    ((*_, script),) = executor.commands
+    programs = []
+
+    async def run_program(argv, _stdin):
+        programs.append(argv[:2])
+        return CommandResult()
+
+    await Shell(run_program, expand=lambda _: []).run(parse_script(script), ["sh"])
+
+    assert programs[0] == ["timeout", str(CONNECT_TIMEOUT)]
 
 
 async def test_followers_quorum_port_that_accepts_is_a_proxy(tmp_path):
