@@ -64,8 +64,8 @@ class Inquiry:
         self._observed_at = facts.now
         continuing = {member.pod.uid for member in self._troubled}
         self._troubled = troubled
-        head_start = MEASURING_SECONDS if self._symptom is Symptom.SLOW else 0.0
         for member in troubled:
+            head_start = _measure_slowness(facts, member) if self._symptom is Symptom.SLOW else 0.0
             episode = self._episodes.setdefault(member.pod.uid, _Episode(facts.now, head_start))
             episode.seen_at = facts.now
             episode.has_recovered = False
@@ -127,6 +127,13 @@ class Inquiry:
         pods = [member.pod for member in facts.members]
         self._containers = {pod.name: (pod.uid, pod.get_restarts(facts.get_server_container(pod))) for pod in pods}
         return {name for name, container in earlier.items() if self._containers.get(name) != container}
+
+
+def _measure_slowness(facts: Facts, member: Member) -> float:
+    """Return for how long the member had been slow when that became a problem. A starved server is rarely read."""
+    health = facts.health.members.get(member.pod.name)
+    signals = (health.latency, health.fsync_time) if health is not None else ()
+    return max([MEASURING_SECONDS, *(signal.seconds for signal in signals if signal is not None)])
 
 
 def _leave_out(result: Investigation, names: Collection[str]) -> Investigation:

@@ -19,6 +19,7 @@ from zktui.core.diagnosis.problem import Problem
 from zktui.core.diagnosis.rules.clients import SLOWNESS_CODES
 from zktui.core.diagnosis.rules.members import MEMBER_DOWN
 from zktui.core.health.investigation import Investigation
+from zktui.core.health.model import UNMEASURED, Health
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.session import Session
 from zktui.util.concurrency import spawn_task
@@ -69,9 +70,14 @@ class Investigator:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def update(
-        self, view: ClusterView, displayed: EnsembleKey | None, diagnosis: Diagnosis, activity: Activity
+        self,
+        view: ClusterView,
+        displayed: EnsembleKey | None,
+        diagnosis: Diagnosis,
+        healths: Mapping[EnsembleKey, Health],
+        activity: Activity,
     ) -> Investigations:
-        """Start the tests that the last `diagnosis` calls for, and return what is known. This never waits.
+        """Start the tests that the last `diagnosis` and `healths` call for, and return what is known. This never waits.
 
         With `displayed`, only that ensemble is tested, because only its logs have been read.
         """
@@ -84,6 +90,7 @@ class Investigator:
             problems = diagnosis.get(ensemble.key, ())
             if ensemble.key in self._inquiries or any(_may_need_test(problem) for problem in problems):
                 facts = Facts.from_view(view, ensemble, activity=activity)
+                facts = replace(facts, health=healths.get(ensemble.key, UNMEASURED))
                 investigations[ensemble.key] = self._advance(facts, problems, displayed)
         return investigations
 

@@ -76,7 +76,7 @@ class LiveDiagnosis:
                 accesses=self._access_monitor.update(view, displayed),
                 histories=self._history_monitor.update(view, displayed, activity),
                 evictions=self._evictions.update(view),
-                investigations=self._investigator.update(view, displayed, self.problems, activity),
+                investigations=self._investigator.update(view, displayed, self.problems, self._healths, activity),
             )
         lookups = self._lookups.update(view, displayed)
 

@@ -128,6 +128,16 @@ async def test_heap_is_named_after_a_minute(cluster, case, expected):
     assert list_lines(cluster) == ([f"{BECAUSE} the heap of zk-1 stays full"] if expected else UNEXPLAINED)
 
 
+@pytest.mark.parametrize(("measured", "remaining"), [(0.0, 16), (12.0, 8), (25.0, 0)])
+async def test_slowness_that_the_counters_have_shown_counts_toward_the_wait(cluster, measured, remaining):
+    """A starved server's counters arrive so rarely that its slowness is old by the time that it is a problem."""
+    cluster.signals = {"zk-0": MemberHealth(latency=Signal(SignalLevel.HIGH, "900 ms", measured))}
+    await cluster.watch(remaining + 1)
+    assert cluster.execs == []
+    await cluster.watch(2)
+    assert cluster.execs
+
+
 async def test_heap_with_room_is_read_once_in_a_round(cluster):
     cluster.heaps = {"zk-1": cycle([40])}
     await cluster.watch(300)

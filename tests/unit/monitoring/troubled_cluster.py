@@ -96,9 +96,9 @@ class TroubledCluster:
         for _ in range(seconds):
             self.world.clock.advance(1)
             view = self.poll()
-            self.diagnose(
-                view, self.investigator.update(view, displayed, {self.world.key: self.problems}, self.activity)
-            )
+            diagnosis = {self.world.key: self.problems}
+            healths = {self.world.key: Health(members=self.signals)}
+            self.diagnose(view, self.investigator.update(view, displayed, diagnosis, healths, self.activity))
             for _ in range(20):
                 await asyncio.sleep(0)
 

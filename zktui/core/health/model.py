@@ -28,6 +28,8 @@ class Signal(Struct, frozen=True):
     level: SignalLevel
     figure: str
     """The value with its unit, such as `800 ms per fsync`."""
+    seconds: float = 0.0
+    """For how long the server's counters have shown it over its threshold, if they tell."""
 
 
 class MemberHealth(Struct, frozen=True, kw_only=True):

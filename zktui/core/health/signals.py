@@ -64,10 +64,14 @@ def _find_streak(steps: Sequence[Step], is_bad: Callable[[Step], bool]) -> list[
     return list(steps[start:])
 
 
+def _measure_streak(streak: Sequence[Step]) -> float:
+    return streak[-1].end - streak[0].start if streak else 0.0
+
+
 def _rate_streak(streak: Sequence[Step], steps: Sequence[Step]) -> SignalLevel:
     if not streak:
         return SignalLevel.NORMAL
-    has_lasted = len(streak) == len(steps) or streak[-1].end - streak[0].start >= LASTING_SECONDS
+    has_lasted = len(streak) == len(steps) or _measure_streak(streak) >= LASTING_SECONDS
     return SignalLevel.HIGH if has_lasted and len(streak) >= LASTING_STEPS else SignalLevel.UNDECIDED
 
 
@@ -84,7 +88,8 @@ def _assess_fsync_time(recent: RecentReadings, now: float) -> Signal | None:
     if not steps or now - steps[-1].end > MAX_STEP:
         return None
     streak = _find_streak(steps, lambda step: _is_slow(step.change))
-    return Signal(_rate_streak(streak, steps), f"{_format_milliseconds(steps[-1].change.mean or 0)} per fsync")
+    figure = f"{_format_milliseconds(steps[-1].change.mean or 0)} per fsync"
+    return Signal(_rate_streak(streak, steps), figure, _measure_streak(streak))
 
 
 def _assess_latency(recent: RecentReadings, latency: float | None) -> Signal | None:
@@ -101,7 +106,7 @@ def _assess_latency(recent: RecentReadings, latency: float | None) -> Signal | N
         steps = [step for step in all_steps if step.change.count]
         streak = _find_streak(steps, lambda step: _is_slow(step.change))
         if _rate_streak(streak, steps) is SignalLevel.HIGH:
-            return Signal(SignalLevel.HIGH, figure)
+            return Signal(SignalLevel.HIGH, figure, _measure_streak(streak))
     return Signal(SignalLevel.UNDECIDED, figure)
 
 

@@ -68,6 +68,10 @@ def test_fsync_time(means, step, level):
     assert get_level(assess(time_operations("fsyncs", means, step)).fsync_time) is level
 
 
+def test_signal_says_for_how_long_it_has_been_slow():
+    assert assess(time_operations("fsyncs", [5, 800, 800], step=10)).fsync_time.seconds == 20
+
+
 @for_each(SERIES_OF_MEANS, step=2)
 @for_each({"writes": row(kind="writes"), "reads": row(kind="reads")})
 def test_latency(kind, means, step, level):
