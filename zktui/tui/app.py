@@ -44,9 +44,10 @@ from zktui.tui.widgets.command_palette import ArgumentCommand, Palette, ViewComm
 from zktui.tui.widgets.discard_edit import HoldsEdit, confirm_discard
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyHint, build_key_hints
-from zktui.tui.widgets.ordered_keys import OrderedKeysApp, build_key_event
+from zktui.tui.widgets.ordered_keys import build_key_event
 from zktui.tui.widgets.pane import FULL_FRAME_HEIGHT
 from zktui.tui.widgets.question import QuestionScreen
+from zktui.tui.widgets.suspension import SuspendableApp
 from zktui.util.debug_log import log_notification
 from zktui.util.errors import UsageError
 from zktui.util.short_names import ShortNames
@@ -59,7 +60,7 @@ THEME_FILE = "theme"
 """A file in the state directory, with the chosen theme and, on a second line, the theme configured at the time."""
 
 
-class ZktuiApp(OrderedKeysApp):
+class ZktuiApp(SuspendableApp):
     """The app that displays a session's store. It starts the session's streams, if needed, after the first frame.
 
     `report_crash` records each unexpected error and returns a sentence with the report's location. An error in a pane
@@ -107,6 +108,8 @@ class ZktuiApp(OrderedKeysApp):
         self.next_settings: Settings | None = None
         """The settings to reopen the app with, if it exits to switch to another context or namespace."""
 
+        self._held_notifications: list[Callable[[], None]] = []
+        """Those that arrived while another program had the terminal, where they would have expired unseen."""
         self._open_questions = 0
         self._quit_dialog: DOMNode | None = None
         self._alarm = QuorumAlarm(self.bell)
@@ -156,7 +159,7 @@ class ZktuiApp(OrderedKeysApp):
         return TopLine(self.session, self.painter, ensemble.key if ensemble is not None else None)
 
     def on_ready(self) -> None:
-        self.app_resume_signal.subscribe(self, self._redraw_after_resume)  # pyright: ignore[reportUnknownMemberType]  # App[Unknown]
+        self.app_resume_signal.subscribe(self, self._catch_up_after_resume)  # pyright: ignore[reportUnknownMemberType]  # App[Unknown]
         self.screen_change_signal.subscribe(self, _release_closed_screens)  # pyright: ignore[reportUnknownMemberType]
         self.theme_changed_signal.subscribe(self, self._save_theme_choice)
         if (theme := self.session.config.screen.theme) and theme not in self.available_themes:
@@ -190,6 +193,10 @@ class ZktuiApp(OrderedKeysApp):
         timeout: float | None = None,
         markup: bool = True,
     ) -> None:
+        if self.is_suspended:
+            show = partial(self.notify, message, title=title, severity=severity, timeout=timeout, markup=markup)
+            self._held_notifications.append(show)
+            return
         log_notification(severity)
         duration = self.NOTIFICATION_TIMEOUT if timeout is None else timeout
         self.post_message(Notify(SafeNotification(message, title, severity, duration, markup=markup)))
@@ -311,8 +318,12 @@ class ZktuiApp(OrderedKeysApp):
 
         event.screen.replace_with(UnfinishedScreen(self.session, (event.run,), event.run.run_id))
 
-    def _redraw_after_resume(self, _: object) -> None:
+    def _catch_up_after_resume(self, _: object) -> None:
         self.action_redraw()
+        held = self._held_notifications
+        self._held_notifications = []
+        for show in held:
+            show()
 
     def action_redraw(self) -> None:
         """Redraw the whole screen, in case another program has written over it."""

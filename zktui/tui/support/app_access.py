@@ -26,6 +26,11 @@ def get_context_names(node: MessagePump) -> ShortNames:
     return getattr(get_app(node), "context_names", NO_NAMES)
 
 
+def is_suspended(node: MessagePump) -> bool:
+    """Return whether another program has the terminal."""
+    return getattr(get_app(node), "is_suspended", False)
+
+
 def compose_top_line(node: MessagePump) -> ComposeResult:
     """Yield the line with the context and the quorum, for a screen that covers the main screen."""
     if (create := getattr(get_app(node), "create_top_line", None)) is not None:

@@ -6,16 +6,13 @@ import asyncio
 import os
 import shlex
 import shutil
-import signal
 import tempfile
-from collections.abc import Generator
-from contextlib import contextmanager
 from pathlib import Path
 
 from textual.app import App
 
 from zktui.config.settings import is_served
-from zktui.tui.support.textual_internals import discard_output
+from zktui.tui.widgets.external_program import run_in_terminal
 
 _MAX_BUILTIN_LINES = 10_000
 _MAX_BUILTIN_CHARS = 500_000
@@ -55,20 +52,6 @@ async def edit_text(app: App[object], text: str, name: str) -> str:
     with tempfile.TemporaryDirectory(prefix="zktui-") as folder:
         file = Path(folder) / (name.lstrip(".")[-100:] or "value")
         await asyncio.to_thread(file.write_text, text, "utf-8", "surrogateescape", newline="")
-        with _release_terminal(app):
-            process = await asyncio.create_subprocess_exec(*get_editor_command(), str(file))
-            await process.wait()
+        ending = await run_in_terminal(app, [*get_editor_command(), str(file)])
         data = await asyncio.to_thread(file.read_bytes)
-    return text if process.returncode else data.decode("utf-8", "surrogateescape")
-
-
-@contextmanager
-def _release_terminal(app: App[object]) -> Generator[None]:
-    """Hand the terminal to another program. The app and its runs continue, but its output is dropped."""
-    previous_handler = signal.getsignal(signal.SIGINT)
-    with app.suspend(), discard_output(app):
-        signal.signal(signal.SIGINT, lambda _number, _frame: None)  # unlike SIG_IGN, the editor does not inherit this
-        try:
-            yield
-        finally:
-            signal.signal(signal.SIGINT, previous_handler or signal.SIG_DFL)
+    return text if ending.code else data.decode("utf-8", "surrogateescape")
