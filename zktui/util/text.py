@@ -110,6 +110,13 @@ def format_size(size: float) -> str:
     return f"{size / 1024:.0f} KiB"
 
 
+def format_usage(used: int, limit: int | None) -> str:
+    """Format a number of bytes against its limit."""
+    if not limit:
+        return f"{format_size(used)}, no limit"
+    return f"{format_size(used)} of {format_size(limit)} ({used / limit:.0%})"
+
+
 def format_path(path: Path) -> str:
     """Return the path with the home directory abbreviated to ~."""
     try:

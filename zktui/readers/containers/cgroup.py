@@ -1,9 +1,10 @@
-"""Reads a container's memory and CPU throttling from its cgroup, of version 1 or 2."""
+"""Reads a container's memory, CPU time and throttling from its cgroup, of version 1 or 2."""
 
 from __future__ import annotations
 
 import re
 import shlex
+from collections.abc import Mapping
 
 from zktui.core.health.cgroup import CgroupReading, CgroupSample
 from zktui.core.interfaces import PodExecutor, Reply, Success
@@ -17,17 +18,20 @@ _VERSION_1_FILES = (
     "cpu/cpu.stat",
     "cpu/cpu.cfs_quota_us",
     "cpu/cpu.cfs_period_us",
+    "cpuacct/cpuacct.usage",
 )
 READ_COMMAND = (
     "grep",
     "-E",
-    "^([0-9]+( [0-9]+)?$|(total_)?inactive_file |nr_periods |nr_throttled )",
+    "^([0-9.]+( [0-9.]+)?$|(total_)?inactive_file |nr_periods |nr_throttled |usage_usec )",
     *(f"/sys/fs/cgroup/{name}" for name in (*_VERSION_2_FILES, *_VERSION_1_FILES)),
+    "/proc/uptime",
 )
 """It prints each line after its file's name. The files of the other version are missing, so it always fails."""
 
 _LINE_PATTERN = re.compile(r"^\S+/(?P<file>[^/:\s]+):(?:(?P<key>[a-z]\w*) )?(?P<value>\d{1,20})$", re.MULTILINE)
 _CPU_MAX_PATTERN = re.compile(r"/cpu\.max:(?P<quota>\d{1,20}) (?P<period>\d{1,20})$", re.MULTILINE)
+_UPTIME_PATTERN = re.compile(r"/uptime:(?P<seconds>\d{1,20}\.\d{1,9}) ")
 _NO_LIMIT = 1 << 60
 """Version 1 shows a limit above this if there is none."""
 _SEPARATOR = "again"
@@ -48,6 +52,7 @@ def parse_reading(output: str) -> CgroupReading:
         quota = int(match["quota"])
         period = int(match["period"])
 
+    uptime = _UPTIME_PATTERN.search(output)
     return CgroupReading(
         memory=memory,
         memory_limit=limit if limit < _NO_LIMIT else None,
@@ -55,7 +60,17 @@ def parse_reading(output: str) -> CgroupReading:
         throttled_periods=values.get("nr_throttled"),
         cpu_limit=round(1000 * quota / period) if quota and period else None,
         is_version_1="memory.usage_in_bytes" in values,
+        cpu_seconds=_find_cpu_seconds(values),
+        uptime=float(uptime["seconds"]) if uptime is not None else None,
     )
+
+
+def _find_cpu_seconds(values: Mapping[str, int]) -> float | None:
+    if "usage_usec" in values:
+        return values["usage_usec"] / 1e6
+    if "cpuacct.usage" in values:
+        return values["cpuacct.usage"] / 1e9
+    return None
 
 
 async def sample_cgroup(

@@ -1,9 +1,12 @@
 """Reads the files of both cgroup versions with this machine's sh and grep."""
 
+import re
+
 from tests.local_shell import LocalExecutor
 from tests.tables import for_each, row
+from zktui.core.health.cgroup import CgroupSample, measure_cpu
 from zktui.core.kube.objects import PodKey
-from zktui.readers.containers.cgroup import sample_cgroup
+from zktui.readers.containers.cgroup import READ_COMMAND, parse_reading, sample_cgroup
 
 CPU_STAT = "nr_periods 40\nnr_throttled 30\nthrottled_time 5\n"
 VERSION_1 = {"cpu/cpu.stat": CPU_STAT, "cpu/cpu.cfs_period_us": "100000\n", "memory/memory.usage_in_bytes": "950\n"}
@@ -41,3 +44,26 @@ async def test_one_exec_takes_both_readings(tmp_path, case, expected):
     first, second, _ = reply.value
     assert first == second
     assert (second.cpu_limit, second.memory_share, second.throttled_periods) == expected
+
+
+@for_each(
+    {
+        "version 1 counts nanoseconds": row("cpuacct/cpuacct.usage", text="1500000000\n", expected=1500),
+        "version 2 counts microseconds": row("cpu.stat", text="usage_usec 250000\n", expected=250),
+        "throttling delayed the second reading": row("cpu.stat", text="usage_usec 250000\n", uptime=12.5, expected=100),
+        "no CPU time": row("cpu.stat", text=CPU_STAT, expected=None),
+    },
+    uptime=None,
+)
+async def test_cpu_use(tmp_path, case, text, uptime, expected):
+    async def read(cpu_text, seconds):
+        files = {case: cpu_text} if uptime is None else {case: cpu_text, "proc/uptime": f"{seconds:.2f} 99.10\n"}
+        for name, content in files.items():
+            (tmp_path / name).parent.mkdir(exist_ok=True)
+            (tmp_path / name).write_text(content)
+        reply = await CgroupShell(tmp_path).run(None, "zk", READ_COMMAND)
+        return parse_reading(reply.value.stdout)
+
+    first = await read(re.sub(r"\d+", "0", text), 10.0)
+    second = await read(text, uptime)
+    assert measure_cpu(CgroupSample(first, second, seconds=1)) == expected

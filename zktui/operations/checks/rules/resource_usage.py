@@ -6,7 +6,7 @@ from zktui.core.health.cgroup import CgroupReading, count_periods
 from zktui.operations.checks.inventory.cgroup import FIRST_READING, SECOND_READING, get_reading
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
-from zktui.util.text import format_size
+from zktui.util.text import format_usage
 
 _VERSION_1_COMMAND = "kubectl exec zk-0 -- cat /sys/fs/cgroup/memory/memory.usage_in_bytes /sys/fs/cgroup/cpu/cpu.stat"
 _VERSION_2_COMMAND = "kubectl exec zk-0 -- cat /sys/fs/cgroup/memory.current /sys/fs/cgroup/cpu.stat"
@@ -40,10 +40,7 @@ def _choose_manual_command(inventory: Inventory) -> str:
 def _describe_memory(reading: CgroupReading) -> str | None:
     if reading.memory is None:
         return None
-    used = format_size(reading.memory)
-    if not reading.memory_limit:
-        return f"memory {used}, no limit"
-    return f"memory {used} of {format_size(reading.memory_limit)} ({reading.memory_share:.0%})"
+    return f"memory {format_usage(reading.memory, reading.memory_limit)}"
 
 
 def _describe_throttling(first: CgroupReading, second: CgroupReading) -> str | None:
@@ -53,6 +50,6 @@ def _describe_throttling(first: CgroupReading, second: CgroupReading) -> str | N
     if not first.periods:
         return "no CPU limit"
 
-    text = f"CPU throttled in {first.throttled_periods / first.periods:.0%} of the periods since its start"
+    text = f"CPU throttled in {first.throttled_share:.0%} of the periods since its start"
     periods = count_periods(first, second)
     return text if periods is None else f"{text}, and in {periods.throttled} of {periods.total} during this check"
