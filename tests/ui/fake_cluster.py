@@ -26,6 +26,7 @@ from zktui.core.kube.objects import (
 )
 from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.metrics import ClientConnection, ServerMetrics
+from zktui.core.zookeeper.server_reply import ServerReply
 from zktui.core.zookeeper.types import (
     DataDirs,
     Ensemble,
@@ -70,6 +71,9 @@ class FakeMembers:
 
     async def read_environment(self, ensemble, pod, timeout=4.0):
         return Rejection(403, "Forbidden", "envi is not enabled", 0.0)
+
+    async def read_reply(self, ensemble, pod, word, timeout=4.0):
+        return Success(ServerReply((f"{word}=1", "other=2")), self._world.clock.now())
 
     async def search_script(self, ensemble: Ensemble, pod: Pod, path: str) -> Reply[str]:
         return Rejection(404, "NotFound", f"{path} is not a file", 0.0)

@@ -24,6 +24,7 @@ from zktui.core.zookeeper.write_check import SyncedZnode, WriteCheckResult
 
 if TYPE_CHECKING:
     from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
+    from zktui.core.zookeeper.server_reply import ReplyWord, ServerReply
 
 REFUSED_MESSAGE = "connection refused"
 
@@ -157,6 +158,12 @@ class MemberClient(FourLetterClient, Protocol):
 
     async def read_environment(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[Mapping[str, str]]:
         """Read `envi` or `environment`. Fails as `read_counters` does."""
+        ...
+
+    async def read_reply(
+        self, ensemble: Ensemble, pod: Pod, word: ReplyWord, timeout: float = 4.0
+    ) -> Reply[ServerReply]:
+        """Read the reply to a word, or else the AdminServer's equivalent. Fails as `read_counters` does."""
         ...
 
     async def read_connection_limit(self, ensemble: Ensemble, pod: Pod, timeout: float = 2.0) -> int | None:

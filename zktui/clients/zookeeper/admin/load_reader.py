@@ -33,7 +33,7 @@ class LoadQuery(Generic[T]):
     """Whether the word's reply lacks something that the AdminServer may have."""
 
 
-def _lacks_connections(connections: tuple[ClientConnection, ...], endpoint: Endpoint) -> bool:
+def lacks_connections(connections: tuple[ClientConnection, ...], endpoint: Endpoint) -> bool:
     """`cons` lists only the port on which it is asked, while `srvr` also counts the TLS port."""
     if endpoint.last_client_count is None:
         return False
@@ -55,7 +55,7 @@ CONNECTIONS = LoadQuery(
     command="connections",
     parse_body=cons.parse_admin_connections,
     shares_tunnel=False,
-    is_partial=_lacks_connections,
+    is_partial=lacks_connections,
 )
 
 

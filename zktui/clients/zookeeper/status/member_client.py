@@ -66,6 +66,7 @@ from zktui.util.text import format_duration
 if TYPE_CHECKING:
     from zktui.clients.zookeeper.membership.data_dirs import DataDirReader
     from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
+    from zktui.core.zookeeper.server_reply import ReplyWord, ServerReply
     from zktui.readers.containers.peer_connections import PathClient
 
 _TIMEOUT_MARGIN = 0.5
@@ -627,6 +628,14 @@ class PodMemberClient:
 
     async def read_environment(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[Mapping[str, str]]:
         return await self._read_load(ENVIRONMENT, ensemble, pod, timeout)
+
+    async def read_reply(
+        self, ensemble: Ensemble, pod: Pod, word: ReplyWord, timeout: float = 4.0
+    ) -> Reply[ServerReply]:
+        # Imported late, as `_data_dirs` is.
+        from zktui.clients.zookeeper.admin.server_replies import build_reply_query  # noqa: PLC0415
+
+        return await self._read_load(build_reply_query(word), ensemble, pod, timeout)
 
     async def _read_load(self, query: LoadQuery[T], ensemble: Ensemble, pod: Pod, timeout: float) -> Reply[T]:
         sent_at = self._clock.now()

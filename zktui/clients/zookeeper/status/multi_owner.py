@@ -25,6 +25,7 @@ from zktui.core.zookeeper.types import (
 
 if TYPE_CHECKING:
     from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
+    from zktui.core.zookeeper.server_reply import ReplyWord, ServerReply
 
 
 @dataclass
@@ -86,6 +87,11 @@ class MultiOwnerClient:
 
     async def read_environment(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[Mapping[str, str]]:
         return await self._members.read_environment(ensemble.get_owner_group(pod), pod, timeout)
+
+    async def read_reply(
+        self, ensemble: Ensemble, pod: Pod, word: ReplyWord, timeout: float = 4.0
+    ) -> Reply[ServerReply]:
+        return await self._members.read_reply(ensemble.get_owner_group(pod), pod, word, timeout)
 
     async def read_connection_limit(self, ensemble: Ensemble, pod: Pod, timeout: float = 2.0) -> int | None:
         return await self._members.read_connection_limit(ensemble.get_owner_group(pod), pod, timeout)
