@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
+from typing import TYPE_CHECKING
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
@@ -25,6 +26,9 @@ from zktui.readers.failures.evictions import EvictionReader
 from zktui.readers.health.monitor import HealthMonitor
 from zktui.session import Session
 from zktui.util.structs import replace
+
+if TYPE_CHECKING:
+    from zktui.monitoring.member_resources import ResourceMonitor
 
 
 class LiveDiagnosis:
@@ -47,6 +51,7 @@ class LiveDiagnosis:
         self._evictions = EvictionReader(session.objects, session.clock)
         self._investigator = Investigator(session)
         self._lookups = MemberLookups(session)
+        self._resources: ResourceMonitor | None = None
 
         self.load = self._health_monitor.load
         self.run_scanner = RunScanner(session)
@@ -60,6 +65,15 @@ class LiveDiagnosis:
     def activity(self) -> RunActivity:
         engine = self._session.engine
         return RunActivity(engine.run if engine is not None else None, self.run_scanner.activity)
+
+    @property
+    def resources(self) -> ResourceMonitor:
+        """The monitor for a member's details, which drive it themselves."""
+        from zktui.monitoring.member_resources import ResourceMonitor  # noqa: PLC0415  # loaded on first use
+
+        if self._resources is None:
+            self._resources = ResourceMonitor(self._session)
+        return self._resources
 
     def update(
         self, view: ClusterView, displayed: EnsembleKey | None = None, restarting: NamespacedName | None = None
@@ -105,6 +119,8 @@ class LiveDiagnosis:
                 await asyncio.wait_for(self.run_scanner.scan(), 2 * READ_TIMEOUT)
 
     async def close(self) -> None:
+        if self._resources is not None:
+            await self._resources.close()
         await self._lookups.close()
         await self._investigator.close()
         await self._evictions.close()
