@@ -32,7 +32,8 @@ class Terminal:
     ) -> None:
         self._socket = str(folder / f"tmux-{uuid.uuid4().hex[:8]}")
         self._pid_file = Path(f"{self._socket}.pid")
-        shell_command = f"sh -c 'echo $$ >$0; exec \"$@\"' {shlex.quote(str(self._pid_file))} env -i "
+        shell_command = "trap : INT; "  # Ctrl-C must not end the shell that prints the exit code.
+        shell_command += f"sh -c 'echo $$ >$0; exec \"$@\"' {shlex.quote(str(self._pid_file))} env -i "
         shell_command += " ".join(shlex.quote(f"{k}={v}") for k, v in environment.items() if k != "TERM")
         shell_command += " TERM=tmux-256color COLORTERM=truecolor " + shlex.join(command)
         # Keep the exit code on the screen after the program exits.

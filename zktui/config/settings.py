@@ -55,6 +55,11 @@ class Settings:
         reason = (self.read_only_reason or READ_ONLY_FLAG_REASON) if self.read_only else ""
         object.__setattr__(self, "read_only_reason", reason)
 
+    @property
+    def allows_shell(self) -> bool:
+        """Whether a shell in a container is offered. It can change anything, and it needs the local terminal."""
+        return not self.read_only and not self.served
+
     def restrict(self, reason: str) -> Settings:
         """Return settings that are read-only for `reason`. An empty reason changes nothing, and an earlier one wins."""
         if not reason or self.read_only:

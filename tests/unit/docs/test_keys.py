@@ -15,9 +15,10 @@ import zktui.tui
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "keys.md"
 SECTIONS = {
     "Everywhere": "ZktuiApp HelpScreen TooSmallScreen LogsScreen FaultMenuScreen",
-    "Tables, trees and text": "Grid GridPane FilterBar NodeTable LogView ZnodeTree DataView Page _HelpPage",
+    "Tables, trees and text": "Grid FilterPane FilterBar TextLines NodeTable LogView ZnodeTree DataView Page _HelpPage",
     "Main screen": "MainScreen",
     "Details": "DetailsScreen",
+    "Server replies": "RepliesScreen",
     "Dashboard": "DashboardScreen",
     "Problem list": "ProblemsScreen",
     "Ensemble list": "EnsemblesScreen",

@@ -36,12 +36,15 @@ class ConnectionFlags(Struct, frozen=True):
 
     def format_kubectl(self, *args: str, namespace: str = "") -> str:
         """Return a shell-quoted kubectl command. Pass `namespace` for namespaced objects."""
+        return shlex.join(self.build_kubectl_argv(*args, namespace=namespace))
+
+    def build_kubectl_argv(self, *args: str, namespace: str = "") -> list[str]:
         # --kubeconfig takes only one file. kubectl merges several only from the environment.
         is_merged = os.pathsep in self.kubeconfig and not Path(self.kubeconfig).exists()
         prefix = ["env", f"KUBECONFIG={self.kubeconfig}", "kubectl"] if is_merged else ["kubectl"]
         config_flags = ["--kubeconfig", self.kubeconfig] if self.kubeconfig and not is_merged else []
         namespace_flags = ["-n", namespace] if namespace else []
-        return shlex.join([*prefix, *config_flags, *self._build_context_flags(), *namespace_flags, *args])
+        return [*prefix, *config_flags, *self._build_context_flags(), *namespace_flags, *args]
 
     def format_zktui(self, *args: str, namespace: str = "") -> str:
         """Return a shell-quoted zktui command. `namespace` is included only if it differs from the default."""

@@ -32,12 +32,15 @@ from zktui.core.zookeeper.metrics import ServerMetrics
 from zktui.core.zookeeper.types import Member
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
-from zktui.readers.load.monitor import LoadMonitor
+from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.session import Session
 from zktui.tui.ensemble.describe import describe_budget, describe_cordon, describe_node, describe_pod, sanitize_document
+from zktui.tui.ensemble.replies import RepliesScreen
+from zktui.tui.ensemble.resource_facts import describe_resources
 from zktui.tui.ensemble.server_facts import describe_server
+from zktui.tui.ensemble.shell import open_shell
 from zktui.tui.logs.previous import PreviousLogScreen
-from zktui.tui.support.app_access import compose_top_line, get_app
+from zktui.tui.support.app_access import compose_top_line, get_app, is_suspended
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
@@ -62,11 +65,13 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("c", "cordon(True)", "Cordon"),
         Binding("c", "cordon(False)", "Uncordon"),
+        Binding("t", "shell", "Shell"),
+        Binding("w", "replies", "Replies"),
         Binding("p,P", "previous_log", "Previous log", key_display="p"),
         Binding("x", "toggle_yaml", "YAML"),
+        Binding("escape", "dismiss", "Back"),  # a narrow footer drops the keys from the end
         Binding("y", "copy", "Copy"),
-        Binding("r", "reload", "Refresh"),
-        Binding("escape", "dismiss", "Back"),
+        Binding("r", "retry", "Refresh"),
     ]
     DEFAULT_CSS = "DetailsScreen Page { padding-left: 1; }"
 
@@ -75,13 +80,13 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         session: Session,
         painter: Painter,
         subject: Pod | Node | DisruptionBudget,
-        monitor: LoadMonitor,
+        diagnosis: LiveDiagnosis,
         *,
         asks_cordon: bool = False,
     ) -> None:
         """With `asks_cordon`, a schedulable node's screen opens with the question whether to cordon it."""
         super().__init__()
-        self._monitor = monitor
+        self._diagnosis = diagnosis
         self._asks_cordon = asks_cordon
         self._metrics: Reply[ServerMetrics] | None = None
         self._session = session
@@ -95,6 +100,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self._raw_node: Unstructured | None = None
         """The unsanitized document of a node, whose managed fields show who changed what."""
         self._description_rows: list[PageRow] = []
+        self._resource_rows: list[PageRow] = []
         self._page = Page()
         self._pane = Pane(self._page)
 
@@ -120,6 +126,11 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             if previous:
                 self.action_reload()
 
+    def action_retry(self) -> None:
+        if isinstance(self._subject, Pod):
+            self._diagnosis.resources.retry(self._subject)
+        self.action_reload()
+
     def action_reload(self) -> None:
         self.run_worker(self._load, name="details", exclusive=True)
         self.run_worker(self._read_metrics, name="metrics", exclusive=True, group="metrics")
@@ -143,10 +154,19 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         server_rows: list[PageRow] = []
         if (found := self._find_member(view)) is not None:
             ensemble, member = found
-            history = self._monitor.get_history(ensemble.key)
+            history = self._diagnosis.load.get_history(ensemble.key)
             load = history.samples[-1].get_member(member.pod.name) if history is not None else NO_LOAD
             server_rows += describe_server(view, ensemble, member, load=load, reply=self._metrics)
+            self._update_resources(view, ensemble, member)
+            server_rows += self._resource_rows
         self._page.show([*server_rows, *self._description_rows])
+
+    def _update_resources(self, view: ClusterView, ensemble: EnsembleView, member: Member) -> None:
+        """Measure only while the user can see the result."""
+        if not self.is_active or is_suspended(self):
+            return
+        resources = self._diagnosis.resources.update(view, ensemble.ensemble, member.pod)
+        self._resource_rows = [] if resources is None else list(describe_resources(resources, view.at))
 
     async def _load(self) -> None:
         api = self._session.objects
@@ -208,6 +228,18 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
 
         get_app(self).push_screen(PreviousLogScreen(self._session, self._subject), on_closed)
 
+    def action_shell(self) -> None:
+        found = self._find_member(self._painter.view)
+        if found is None:
+            self.notify("The pod was deleted. Go back, and select its replacement.", severity="warning")
+            return
+        ensemble_view, member = found
+        open_shell(get_app(self), self._session, ensemble_view.ensemble, member.pod)
+
+    def action_replies(self) -> None:
+        screen = RepliesScreen(self._session, self._subject.name, lambda: self._find_member(self._painter.view))
+        get_app(self).push_screen(screen)
+
     def _show_error(self, error: str) -> None:
         """Show the error in the title. Content that was read earlier stays and is labeled as old."""
         stale_note = " (data below is stale)" if self._description_rows else ""
@@ -221,8 +253,10 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             self._show_description(self._painter.view)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        if action == "previous_log":
+        if action in ("previous_log", "replies"):
             return isinstance(self._subject, Pod)
+        if action == "shell":
+            return isinstance(self._subject, Pod) and self._session.settings.allows_shell
         if action != "cordon":
             return True
         is_loaded_node = not self._namespace and self._document is not None

@@ -72,7 +72,7 @@ MAIN_VIEWS = {
     "Context, namespace": "app.contexts",
 }
 """The actions that the palette offers on every screen, by their titles."""
-CHANGING_KEYS = ("m", "exclamation_mark")
+CHANGING_KEYS = ("m", "t", "exclamation_mark")
 
 
 class MainScreen(CancelOnRemoveMixin, Screen[None]):
@@ -96,6 +96,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("enter", "details", "Details"),
         Binding("d", "details", "Details", show=False),
         Binding("l", "member_logs", "Member's logs", show=False),
+        Binding("t", "shell", "Shell", show=False),
         Binding("z", "zoom", "Zoom"),
         Binding("e", "ensembles", "Ensembles"),
         Binding("1", "focus_pane('ensemble')", "Ensemble", group=PANE_KEYS),
@@ -462,6 +463,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             return self.focused in (self._ensemble_pane.grid, self._nodes_pane.grid)
         if action == "member_logs":
             return self.focused is self._ensemble_pane.grid
+        if action == "shell":
+            return self.focused is self._ensemble_pane.grid and self._session.settings.allows_shell
         if action in ("focus_pane", "zoom", "maintain", "dashboard", "incident", "problems"):
             return self._empty_state is None
         return True
@@ -609,6 +612,13 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self._log_pane.show_member(pod.name)
             self.action_focus_pane("logs")
 
+    def action_shell(self) -> None:
+        from zktui.tui.ensemble.shell import open_shell  # noqa: PLC0415  # lazy import
+
+        pod = self._get_object_under_cursor()
+        if isinstance(pod, Pod) and self.ensemble is not None:
+            open_shell(get_app(self), self._session, self.ensemble.ensemble, pod)
+
     def action_budget(self) -> None:
         """Show the details of the ensemble's PDBs. If there are several, closing one reveals the next."""
         ensemble = self.ensemble
@@ -620,7 +630,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def _open_details(self, subject: Pod | Node | DisruptionBudget, *, asks_cordon: bool = False) -> None:
         from zktui.tui.ensemble.details import DetailsScreen  # noqa: PLC0415  # lazy import
 
-        screen = DetailsScreen(self._session, self._painter, subject, self._diagnosis.load, asks_cordon=asks_cordon)
+        screen = DetailsScreen(self._session, self._painter, subject, self._diagnosis, asks_cordon=asks_cordon)
         get_app(self).push_screen(screen)
 
     def action_dashboard(self) -> None:

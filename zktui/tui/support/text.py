@@ -100,6 +100,12 @@ def to_content(*spans: Span | str) -> Content:
     return Content.assemble(*parts, end="") if parts else Content("")
 
 
+def matches_filter(text: str, query: str) -> bool:
+    """Return whether every word of the query occurs in the text, ignoring case."""
+    folded = text.casefold()
+    return all(word in folded for word in query.casefold().split())
+
+
 def to_plain_text(spans: Iterable[Span]) -> str:
     """Return the printable text of the spans, without their tones."""
     return "".join(sanitize(span.text) for span in spans)

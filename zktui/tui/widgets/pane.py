@@ -1,4 +1,4 @@
-"""The frame around a pane, and a pane that consists of one table with a filter."""
+"""The frame around a pane, and the panes that consist of one table or text with a filter."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.textual_internals import get_border_title, set_border_title_without_refresh
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.table import Grid
+from zktui.tui.widgets.text_lines import TextLines
 
 FULL_FRAME_HEIGHT = 30
 """The terminal height from which a frame has a bottom edge. The app gives lower screens the CSS class `-low`."""
@@ -73,8 +74,8 @@ class FilterBar(Input):
 
     async def action_submit(self) -> None:
         # Move the focus at once, because the keys that follow are meant for the table.
-        if isinstance(self.parent, GridPane):
-            self.screen.set_focus(self.parent.grid)
+        if isinstance(self.parent, FilterPane):
+            self.screen.set_focus(self.parent.filtered)
         await super().action_submit()
 
     async def action_clear_filter(self) -> None:
@@ -82,13 +83,44 @@ class FilterBar(Input):
         await self.action_submit()
 
 
-class GridPane(Pane):
+class FilterPane(Pane):
+    """A pane with a table or a text that `/` filters."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("slash", "filter", "Filter")]
+
+    def __init__(self, filtered: Grid | TextLines, *, id: str | None = None) -> None:  # noqa: A002  Textual's own name
+        super().__init__(id=id)
+        self.filtered = filtered
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
+        return not (action == "filter" and isinstance(self.screen.focused, FilterBar))
+
+    async def action_filter(self) -> None:
+        bars = self.query(FilterBar)
+        if not bars:
+            await self.mount(FilterBar(self.filtered.filter_text), after=self.filtered)
+        # Widget.focus is deferred, so fast typing would trigger the table's bindings.
+        self.screen.set_focus(self.query_one(FilterBar))
+
+    @on(Input.Changed)
+    def _apply_filter(self, event: Input.Changed) -> None:
+        event.stop()
+        self.filtered.filter(event.value)
+
+    @on(Input.Submitted)
+    async def _submit_filter(self, event: Input.Submitted) -> None:
+        event.stop()
+        if not event.value:
+            self.filtered.filter("")
+            await self.query(FilterBar).remove()
+
+
+class GridPane(FilterPane):
     """A pane with one Grid, which `/` filters. Subclasses add widgets under the grid in `compose_below`.
 
     While the grid shortens the names in its `name_column`, the selected row's full name is shown below it.
     """
 
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("slash", "filter", "Filter")]
     DEFAULT_CSS = """
     GridPane > .full-name { display: none; padding: 0 1; text-style: bold; background: $surface; }
     """
@@ -96,7 +128,7 @@ class GridPane(Pane):
     """False if a subclass shows the full name itself."""
 
     def __init__(self, grid: Grid, *, id: str | None = None) -> None:  # noqa: A002  Textual's own name
-        super().__init__(id=id)
+        super().__init__(grid, id=id)
         self.grid = grid
         self._full_name = Static(classes="full-name") if self.SHOWS_FULL_NAME and grid.name_column is not None else None
 
@@ -128,25 +160,3 @@ class GridPane(Pane):
 
     def compose_below(self) -> ComposeResult:
         yield from ()
-
-    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
-        return not (action == "filter" and isinstance(self.screen.focused, FilterBar))
-
-    async def action_filter(self) -> None:
-        bars = self.query(FilterBar)
-        if not bars:
-            await self.mount(FilterBar(self.grid.filter_text), after=self.grid)
-        # Widget.focus is deferred, so fast typing would trigger the table's bindings.
-        self.screen.set_focus(self.query_one(FilterBar))
-
-    @on(Input.Changed)
-    def _apply_filter(self, event: Input.Changed) -> None:
-        event.stop()
-        self.grid.filter(event.value)
-
-    @on(Input.Submitted)
-    async def _submit_filter(self, event: Input.Submitted) -> None:
-        event.stop()
-        if not event.value:
-            self.grid.filter("")
-            await self.query(FilterBar).remove()

@@ -21,6 +21,7 @@ from zktui.tui.support.text import (
     Tone,
     fit_spans,
     fit_to_width,
+    matches_filter,
     measure_width,
     sanitize,
     to_plain_text,
@@ -65,8 +66,7 @@ class TableRow(Struct, frozen=True):
 
     def matches(self, query: str) -> bool:
         """Return whether every word of the query occurs in some cell, ignoring case."""
-        text = " ".join(cell.text for cell in self.cells).casefold()
-        return all(word in text for word in query.casefold().split())
+        return matches_filter(" ".join(cell.text for cell in self.cells), query)
 
 
 class TableLayout(Generic[*Inputs]):
