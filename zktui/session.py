@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from zktui.maintenance.service import MaintenanceService
     from zktui.operations.checks.service import EnsembleInspector
     from zktui.operations.drills.service import DrillService
+    from zktui.operations.restart.service import RestartService
     from zktui.operations.rollout.service import RolloutService
 
 
@@ -99,6 +100,28 @@ class Session:
         )
         return RolloutService(
             clients, read_only=self.settings.read_only, read_only_reason=self.settings.read_only_reason
+        )
+
+    @cached_property
+    def restarts(self) -> RestartService | None:
+        """The service that restarts one member, or None if there is no API server."""
+        from zktui.operations.restart.model import RestartClients  # noqa: PLC0415  # loaded on first use
+        from zktui.operations.restart.service import RestartService  # noqa: PLC0415  # likewise
+
+        if self.objects is None:
+            return None
+        clients = RestartClients(
+            cluster=self.cluster,
+            members=self.members,
+            objects=self.objects,
+            clock=self.clock,
+            identity=self.maintenance.holder,
+            logs=self.logs,
+            executor=self.executor,
+        )
+        settings = self.settings
+        return RestartService(
+            clients, self.store.get_view, read_only=settings.read_only, read_only_reason=settings.read_only_reason
         )
 
     @cached_property

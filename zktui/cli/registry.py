@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 COMMAND_GROUPS = {
-    "maintain nodes": ("maintain", "where", "resume", "abort", "runs"),
+    "maintain nodes and members": ("maintain", "restart", "where", "resume", "abort", "runs"),
     "inspect an ensemble": ("status", "logs", "incident", "check", "znode", "probe"),
     "deploy and update an ensemble": ("deploy", "rollout", "set-resources", "drill"),
     "other commands": ("demo", "serve", "rbac", "completion", "man", "report-fault"),

@@ -1,4 +1,4 @@
-"""The preview and the result of a drill, rollout or deploy, which the command line and the screen both render."""
+"""The preview and the result of an operation other than a maintenance, for the command line and the screen."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from zktui.core.diagnosis.facts import NamespacedName
-from zktui.maintenance.model.plan import Finding, FindingLevel
+from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateStatus
 from zktui.util.document import (
     BULLET,
     FAILED,
@@ -26,6 +26,7 @@ from zktui.util.document import (
 from zktui.util.text import format_count, to_sentence
 
 WAITING = Styled("…", TextStyle.WARNING)
+_GATE_MARKS = {GateStatus.OK: PASSED, GateStatus.WAITING: WAITING, GateStatus.BLOCKED: FAILED}
 
 
 class ObstacleCode(enum.StrEnum):
@@ -50,6 +51,7 @@ class ObstacleCode(enum.StrEnum):
     DISRUPTED = "disrupted"
     """Another program is disrupting a member or its node, which closes the alone gate."""
     DRILL_BLOCKED = "drill"
+    RESTART_BLOCKED = "restart"
 
 
 OVERRIDABLE_CODES = frozenset(
@@ -75,6 +77,8 @@ class Obstacle(Struct, frozen=True):
     hint: str = ""
     subject: str = ""
     """For `DISRUPTED`, what tells this disruption from others."""
+    command: str | None = None
+    """The command that the hint introduces."""
 
     @property
     def is_fatal(self) -> bool:
@@ -133,12 +137,15 @@ class OperationPreview(Struct, frozen=True):
     @property
     def document(self) -> Document:
         """The verdict and its reasons, then the summary, then the details."""
-        summary = None if self.is_view_only else Paragraph(Styled(self.summary, TextStyle.STRONG))
+        has_summary = bool(self.summary) and not self.is_view_only
+        summary = Paragraph(Styled(self.summary, TextStyle.STRONG)) if has_summary else None
         return (build_section("", self.verdict, self._iter_reasons()), build_section("", summary), *self.details)
 
     def _iter_reasons(self) -> Iterator[Paragraph | Command]:
         for obstacle in self.obstacles:
             yield Paragraph(f"{to_sentence(obstacle.text)} {obstacle.hint}".rstrip(), FAILED, indent=1)
+            if obstacle.command is not None:
+                yield Command(obstacle.command, indent=3)
 
         stops_first = sorted(self.findings, key=lambda finding: not finding.needs_acknowledgment)
         for finding in stops_first:
@@ -152,6 +159,10 @@ def _get_finding_mark(finding: Finding) -> Styled:
     if finding.needs_acknowledgment:
         return FAILED
     return BULLET if finding.level is FindingLevel.INFO else WARNING
+
+
+def build_gate_paragraph(gate: Gate) -> Paragraph:
+    return Paragraph(gate.summary, _GATE_MARKS[gate.status])
 
 
 class OperationResult(Struct, frozen=True):

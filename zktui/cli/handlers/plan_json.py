@@ -29,7 +29,7 @@ def plan_to_json(plan: Plan) -> JsonObject:
         "cordonedAhead": [],
         "unacknowledged": [finding.code for finding in plan.unacknowledged],
         "steps": [_step_to_json(step) for step in plan.steps],
-        "findings": [_finding_to_json(finding) for finding in plan.findings],
+        "findings": [finding_to_json(finding) for finding in plan.findings],
         "until": plan.options.until and plan.options.until.value,
         "holdTimeoutSeconds": plan.options.hold_timeout if plan.options.has_work else None,
         "nodeChecks": [check.value for check in plan.node_checks],
@@ -47,7 +47,7 @@ def _node_to_json(node: NodePlan, options: Options) -> JsonObject:
         "exec": redact_command(options.exec.render(node.name)) if options.exec is not None else None,
         "members": [_member_to_json(member) for member in node.members] if are_members_known else None,
         "others": [_verdict_to_json(other) for other in node.others],
-        "findings": [_finding_to_json(finding) for finding in node.findings],
+        "findings": [finding_to_json(finding) for finding in node.findings],
     }
 
 
@@ -68,7 +68,7 @@ def _member_to_json(member: PlannedMember) -> JsonObject:
         "watches": member.watches,
         "ephemerals": member.ephemerals,
         "gates": [_gate_to_json(gate) for gate in member.gates],
-        "findings": [_finding_to_json(finding) for finding in member.findings],
+        "findings": [finding_to_json(finding) for finding in member.findings],
     }
 
 
@@ -102,11 +102,11 @@ def _verdict_to_json(other: PodDrainVerdict) -> JsonObject:
         "pod": other.pod.name,
         "uid": other.pod.uid,
         "verdict": other.action.value,
-        "findings": [_finding_to_json(finding) for finding in other.findings],
+        "findings": [finding_to_json(finding) for finding in other.findings],
     }
 
 
-def _finding_to_json(finding: Finding) -> JsonObject:
+def finding_to_json(finding: Finding) -> JsonObject:
     return {
         "level": finding.level.value,
         "code": finding.code or None,

@@ -121,3 +121,8 @@ def format_patch(namespace: str, kind: str, names: Sequence[str], change: Mappin
 def format_zktui(*args: str, namespace: str = "") -> str:
     """Return a zktui command for the connected cluster."""
     return get_connection_flags().format_zktui(*args, namespace=namespace)
+
+
+def format_restart(namespace: str, pod: str) -> str:
+    """Return the command that restarts this one member."""
+    return format_zktui("restart", pod, namespace=namespace)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from zktui.core.advice.command_hints import format_kubectl, format_zktui
+from zktui.core.advice.command_hints import format_kubectl, format_restart, format_zktui
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.problem import Place
 from zktui.core.diagnosis.voter_list import get_pod_name, is_group_host
@@ -181,6 +181,13 @@ def describe_node_remedy(pod: Pod, node: str) -> str:
     if not pod.is_terminating:
         return f"restore node {node}."
     return f"restore node {node}, or power it off and mark it out of service. Until then, {pod.name} is not replaced."
+
+
+def format_remedy_command(down: DownMember, facts: Facts) -> str:
+    """Return the command that goes with `describe_remedy`."""
+    if down.state is DownState.UNRESPONSIVE and down.pod is not None:
+        return format_restart(down.pod.namespace, down.pod.name)
+    return format_inspect_command(down, facts)
 
 
 def format_inspect_command(down: DownMember, facts: Facts) -> str:

@@ -1,6 +1,6 @@
-"""Polling of one ensemble for the commands that move members outside a maintenance: rollouts, drills and repairs.
+"""Polling of one ensemble for the commands that stop members outside a maintenance.
 
-It uses the same snapshots, gates and rejoin check as a run's state machine.
+Restarts, rollouts, drills and repairs thus use the same snapshots, gates and rejoin check as a run's state machine.
 """
 
 from __future__ import annotations
@@ -12,10 +12,10 @@ from typing import Protocol
 from zktui.core.diagnosis.diagnose import explain_members
 from zktui.core.diagnosis.suspects import find_suspects
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient
-from zktui.core.kube.objects import Pod
+from zktui.core.kube.objects import Lease, Pod
 from zktui.core.zookeeper.data_comparison import DataComparison
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_shared_gates
+from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates, evaluate_shared_gates
 from zktui.maintenance.gates.member_health import find_difference
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
 from zktui.maintenance.model.errors import RunStartError
@@ -24,6 +24,7 @@ from zktui.maintenance.model.plan import Gate, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.dependencies import Restart
+from zktui.maintenance.snapshot.restart_facts import RestartFacts
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.debug_log import GateLog
 from zktui.maintenance.state.lease_lock import LeaseLock
@@ -72,6 +73,9 @@ class MemberMonitor:
         for_gates: bool = True,
         storage_max_age: float | None = None,
         moving_nodes: frozenset[str] | None = None,
+        nodes: tuple[str, ...] = (),
+        configs: bool = True,
+        sessions: bool = False,
     ) -> ClusterSnapshot:
         """Read a snapshot of the ensemble. Never raises.
 
@@ -80,7 +84,10 @@ class MemberMonitor:
         """
         scope = SnapshotScope(
             (self.ensemble,),
+            nodes=nodes,
             for_gates=for_gates,
+            configs=configs,
+            sessions=sessions,
             leaders=self._leaders,
             caught_up=frozenset(self._stable_periods),
             sync_uids=self._unproven,
@@ -89,7 +96,7 @@ class MemberMonitor:
             moving_nodes=moving_nodes,
         )
         snapshot = await read_snapshot(self._cluster, self._members, self._clock, scope, self.snapshot)
-        if not for_gates:
+        if not for_gates or not configs:
             snapshot = replace(snapshot, configs={**self.snapshot.configs, **snapshot.configs})
         self.snapshot = snapshot
 
@@ -97,6 +104,10 @@ class MemberMonitor:
         self._track_members(snapshot)
         self._update_causes()
         return snapshot
+
+    def add_facts(self, facts: RestartFacts) -> None:
+        """Add the facts of a review to the latest snapshot. Later polls keep them until they are read again."""
+        self.snapshot = facts.add_to(self.snapshot)
 
     def _refresh_ensemble(self, snapshot: ClusterSnapshot) -> None:
         statefulset = snapshot.get_statefulset(self.ensemble).value if self.ensemble.is_statefulset else None
@@ -192,26 +203,44 @@ class MemberMonitor:
         A command without --spare and --accept-outage passes no `options`. A review passes no `lease`, because it has
         not acquired one yet. It checks for other holders with `wait_until_free`.
         """
-        held = lease.lease if lease is not None else None
-        request = GateInput(
-            ensemble=self.ensemble,
-            pod=pod.key,
-            node="",
+        request = replace(
+            self._build_request(pod, options or Options(), [lease] if lease is not None else [], evicted),
             restart=Restart.UPDATE,
-            options=options or Options(),
-            holder=lease.holder if lease is not None else "",
-            leases={held.namespace: held} if held is not None else {},
             moved=moved,
-            stable_since={uid: period.since for uid, period in self._stable_periods.items()},
-            evicted=evicted,
             accepted_disruptions=accepted_disruptions,
             has_options=options is not None,
         )
-
         snapshot = self.snapshot if lease is not None else replace(self.snapshot, leases={})
         gates = evaluate_shared_gates(snapshot, request, pod, self._clock.now())
         self._gate_log.update(pod.key, gates)
         return gates
+
+    def evaluate_restart_gates(
+        self, pod: Pod, options: Options, locks: Sequence[LeaseLock] = (), *, evicted: frozenset[str] = frozenset()
+    ) -> tuple[Gate, ...]:
+        """Evaluate all six gates for the eviction of this member alone. The latest poll must have read its node.
+
+        `locks` has the Lease of each of the ensemble's namespaces. A review passes none.
+        """
+        snapshot = self.snapshot if locks else replace(self.snapshot, leases={})
+        gates = evaluate_gates(snapshot, self._build_request(pod, options, locks, evicted), self._clock.now())
+        self._gate_log.update(pod.key, gates)
+        return gates
+
+    def _build_request(
+        self, pod: Pod, options: Options, locks: Sequence[LeaseLock], evicted: frozenset[str]
+    ) -> GateInput:
+        leases: list[Lease] = [lock.lease for lock in locks if lock.lease is not None]
+        return GateInput(
+            ensemble=self.ensemble,
+            pod=pod.key,
+            node="",
+            options=options,
+            holder=locks[0].holder if locks else "",
+            leases={lease.namespace: lease for lease in leases},
+            stable_since={uid: period.since for uid, period in self._stable_periods.items()},
+            evicted=evicted,
+        )
 
     async def wait_for_gates(
         self,
@@ -249,7 +278,7 @@ class MemberMonitor:
 
 
 class MonitorClients(Protocol):
-    """The clients that a monitor reads from. Rollouts and drills both provide them."""
+    """The clients that a monitor reads from. The clients of every operation provide them."""
 
     @property
     def cluster(self) -> KubeClient: ...

@@ -19,13 +19,23 @@ from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.gates import phrases, quorum_rule
 from zktui.maintenance.gates.down_ensembles import is_eviction_acknowledged
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
+from zktui.maintenance.gates.member_restart import accept_risk, adapt_quorum_gate
 from zktui.maintenance.gates.no_rollout import check_node_ready, evaluate_no_rollout_gate
 from zktui.maintenance.gates.rejoin import find_unsettled_comparison, not_rejoined_reason
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.gates.restart_checks import find_restart_gate
 from zktui.maintenance.gates.schedulable import LandingInput, evaluate_schedulable_gate
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus, PlannedMember, RemedyKind
+from zktui.maintenance.model.plan import (
+    OUTAGE_CODE,
+    Action,
+    ActionKind,
+    Gate,
+    GateName,
+    GateStatus,
+    PlannedMember,
+    RemedyKind,
+)
 from zktui.maintenance.model.run import NO_REJECTION, EvictionRejection, PodStep
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.dependencies import Restart
@@ -84,6 +94,11 @@ class GateInput(Struct, frozen=True):
     is_before_cordon: bool = False
     """Whether the gates decide only on the cordon. DNS caches can expire while the node's other pods leave."""
 
+    @property
+    def is_restart(self) -> bool:
+        """Whether the member is evicted by itself, without a drain."""
+        return self.restart is Restart.EVICTION and not self.node
+
 
 def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) -> tuple[Gate, ...]:
     """Evaluate all six gates, and return them in display order."""
@@ -98,6 +113,9 @@ def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) ->
         quorum = Gate(GateName.QUORUM, GateStatus.OK, "The ensemble is already down (acknowledged)", snapshot.at)
         settled = replace(quorum, name=GateName.SETTLED)
         no_rollout = check_node_ready(snapshot, pod) or replace(quorum, name=GateName.NO_ROLLOUT)
+    if request.is_restart:
+        member = next(member for member in snapshot.list_members(request.ensemble) if member.pod.uid == pod.uid)
+        quorum = adapt_quorum_gate(quorum, member, request.options.acknowledged)
 
     gates = (
         evaluate_budget_gate(snapshot, request, pod, now),
@@ -116,6 +134,8 @@ def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) ->
         settled,
         alone,
     )
+    if request.is_restart:
+        gates = tuple(accept_risk(gate, request.options.acknowledged) for gate in gates)
     return _require_fresh_pods(gates, snapshot, request, now)
 
 
@@ -278,6 +298,9 @@ def _build_shortfall_gate(
         remedy = phrases.describe_voter_list_remedy(problem.pods[0], snapshot.find_leader(ensemble))
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=remedy)
 
+    if request.is_restart and result.voters.margin < result.voters.spare:
+        # Nobody expects an eviction to follow minutes later, when another member happens to be back.
+        result = replace(result, may_recover=False)
     remedy = phrases.describe_shortfall_remedy(result, tuple(missing), has_options=request.has_options)
     leftovers = find_leftover_voters(ensemble, members, result.voters.config)
     if leftovers and len(leftovers) == len(missing) and result.quorum.health is QuorumHealth.QUORUM:
@@ -305,6 +328,7 @@ def _build_outage_gate(request: GateInput, pod: Pod, outage: quorum_rule.Outage,
         action=action,
         remedy_kind=RemedyKind.OPTION,
         resume_flags=("--accept-outage",),
+        code=OUTAGE_CODE,
     )
 
 

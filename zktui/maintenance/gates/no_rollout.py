@@ -16,7 +16,7 @@ from zktui.maintenance.gates.rollout_in_progress import (
     describe_paused_update,
     describe_rollout_holder,
 )
-from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus
+from zktui.maintenance.model.plan import UPGRADE_CODE, Action, ActionKind, Gate, GateName, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.recreation import (
     check_recreation,
@@ -58,7 +58,8 @@ def evaluate_no_rollout_gate(
     statefulset = observation.value
     if missing := unready_ordinals_reason(statefulset, pods, pod):
         status = GateStatus.WAITING if recovering else GateStatus.BLOCKED
-        return Gate(name, status, missing, observation.at, remedy="Waiting for the lower ordinals to become Ready")
+        remedy = "Waiting for the lower ordinals to become Ready" if recovering else "Restore the lower ordinals first"
+        return Gate(name, status, missing, observation.at, remedy=remedy)
     if sum(1 for other in pods if not other.is_terminating) > statefulset.replicas:
         reason = f"{statefulset.name} is scaling down to {statefulset.replicas}, so {pod.name} may not be recreated"
         return Gate(name, GateStatus.WAITING, reason, observation.at)
@@ -67,7 +68,7 @@ def evaluate_no_rollout_gate(
     if pod.revision and revision and pod.revision != revision:
         reason = f"Evicting {pod.name} also upgrades it: revision {pod.revision} → {revision}"
         action = Action(ActionKind.OVERRIDE, pod.name, f"evict and upgrade {pod.name}")
-        return Gate.blocked_until(action, name, reason, observation.at)
+        return Gate.blocked_until(action, name, reason, observation.at, code=UPGRADE_CODE)
     revision_text = pod.revision or "unchanged"
     return Gate(name, GateStatus.OK, f"No update in progress (revision {revision_text})", observation.at)
 

@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from zktui.core.advice import command_hints
-from zktui.core.kube.objects import POD_NAME_LABEL, Pod
+from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus, PeerPath, list_failures, list_up_voters
 from zktui.core.zookeeper.quorum import resolve_voter_view
 from zktui.core.zookeeper.quorum_verifier import is_quorum
@@ -45,11 +45,11 @@ def find_link_stop(
     outlook = f"{pod.name} could not rejoin {ensemble.namespace}/{ensemble.name}, whose leader no follower reaches"
     stop = _build_finding(FindingLevel.STOP, snapshot, outlook, failures)
     is_name_lost = failures[0].kind is PathKind.NAME
-    if is_name_lost or not leader.labels or _find_unlinked_voters(snapshot, ensemble, config, leader, moved=()):
+    if is_name_lost or _find_unlinked_voters(snapshot, ensemble, config, leader, moved=()):
         return unlinked or stop
 
-    command = _format_move_command(leader)
-    remedy = f"Unless a NetworkPolicy or firewall blocks that port, move only the leader first: {command}"
+    command = command_hints.format_restart(leader.namespace, leader.name)
+    remedy = f"Unless a NetworkPolicy or firewall blocks that port, restart the leader first: {command}"
     return replace(stop, remedy=remedy, command=command)
 
 
@@ -83,13 +83,6 @@ def _find_unreachable_leader(
     if all(path.source.pod == pod.key for path in list_failures(tried, snapshot.paths)):
         return None
     return _UnreachableLeader(leader.pod, list_failures(paths, snapshot.paths))
-
-
-def _format_move_command(pod: Pod) -> str:
-    keys = [POD_NAME_LABEL] if POD_NAME_LABEL in pod.labels else sorted(pod.labels)
-    selector = ",".join(f"{key}={pod.labels[key]}" for key in keys)
-    arguments = ("maintain", pod.node, "--pod-selector", selector, "--hold", "0")
-    return command_hints.format_zktui(*arguments, namespace=pod.namespace)
 
 
 def _find_unlinked_voters(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from zktui.core.advice import command_hints
 from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_eviction
@@ -141,7 +142,8 @@ def describe_shortfall_remedy(result: TooFewVoters, missing: Sequence[str], *, h
 
 def describe_voter_list_remedy(name: str, leader: MemberReport | None) -> str:
     if leader is not None and leader.pod.name == name:
-        return f"Evict {name} first, or add conf to its 4lw.commands.whitelist"
+        command = command_hints.format_restart(leader.pod.namespace, name)
+        return f"Add conf to 4lw.commands.whitelist on {name}, or restart it first: {command}"
     return f"Add conf to 4lw.commands.whitelist on {name}"
 
 

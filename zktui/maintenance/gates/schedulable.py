@@ -13,6 +13,7 @@ from zktui.maintenance.gates.outlook import Drain, Outlook, find_outlook, format
 from zktui.maintenance.gates.phrases import describe_pending_until, describe_stale
 from zktui.maintenance.model.options import NEW_NODE_CODE, NO_LANDING_CODE, Options
 from zktui.maintenance.model.plan import (
+    VOLATILE_DATA_CODE,
     Action,
     ActionKind,
     Gate,
@@ -26,7 +27,7 @@ from zktui.maintenance.model.plan import (
 )
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.placement import find_placement, find_uncordon_candidates
-from zktui.maintenance.snapshot.scheduling_state import build_drain_state
+from zktui.maintenance.snapshot.scheduling_state import build_drain_state, build_scheduling_state
 from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names
 
@@ -58,7 +59,10 @@ def evaluate_schedulable_gate(
     options: Options,
     landing: LandingInput,
 ) -> Gate:
-    """Require that the member's data is safe, and that a node can take the member, now or after a known wait."""
+    """Require that the member's data is safe, and that a node can take the member, now or after a known wait.
+
+    `node` is the drained node. It is empty for a restart, in which the member's own node is a place to land too.
+    """
     name = GateName.SCHEDULABLE
     for observation, subject in ((snapshot.nodes, "Node"), *_list_storage_observations(snapshot, pod)):
         if not observation.is_fresh(now):
@@ -74,7 +78,12 @@ def evaluate_schedulable_gate(
             name, GateStatus.OK, "Its data is safe, and its rejoin is not awaited", snapshot.nodes.at
         )
 
-    room_gate = _check_room(snapshot, ensemble, pod, node, planned, options, landing)
+    if node:
+        room_gate = _check_room(snapshot, ensemble, pod, node, planned, options, landing)
+    else:
+        room_gate = _check_room_for_restart(snapshot, pod, options)
+        if not room_gate.is_open:
+            return room_gate  # Unlike an override, a code accepts one risk at a time.
     return room_gate if data_gate is None else _combine_gates(data_gate, room_gate)
 
 
@@ -161,6 +170,27 @@ def _check_room(
     if drain.fellows or member.outlook.until is PendingUntil.NEW_NODE:
         return _check_new_node(member)
     return _check_own_node(member, landing)
+
+
+def _check_room_for_restart(snapshot: ClusterSnapshot, pod: Pod, options: Options) -> Gate:
+    """Require a node for the replacement pod. Its own may have been cordoned or tainted since the pod started."""
+    name = GateName.SCHEDULABLE
+    at = snapshot.nodes.at
+    if not pod.node:
+        return Gate(name, GateStatus.OK, f"{pod.name} has no node to lose", at)
+
+    placement = find_placement(pod, build_scheduling_state(snapshot))
+    if placement.nodes:
+        own_first = sorted(placement.nodes, key=lambda node: node != pod.node)
+        return Gate(name, GateStatus.OK, _describe_room(replace(placement, nodes=tuple(own_first))), at)
+
+    reason = dict(placement.rejections).get(pod.node, "it does not exist")
+    verb = "fits" if placement.is_known else "is known to fit"
+    evidence = f"{pod.node} would not take {pod.name} back ({reason}), and no other node {verb} it"
+    code = format_no_return_code(pod)
+    if code in options.acknowledged:
+        return Gate(name, GateStatus.OK, f"{evidence} (acknowledged)", at)
+    return Gate(name, GateStatus.BLOCKED, evidence, at, remedy=f"Make {pod.node} accept the pod", code=code)
 
 
 def _check_new_node(member: _UnplacedMember) -> Gate:
@@ -295,6 +325,7 @@ def check_volatile_data(
             remedy_kind=RemedyKind.OPTION,
             final=True,
             resume_flags=format_acknowledgment(code),
+            code=code,
         )
 
     volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
@@ -315,4 +346,4 @@ def check_volatile_data(
     if not data_loss.is_on_scratch_volume(volatile):
         return Gate(name, GateStatus.OK, f"{reason}. All other members are up", at)
     action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and discard its data")
-    return Gate.blocked_until(action, name, reason, at)
+    return Gate.blocked_until(action, name, reason, at, code=VOLATILE_DATA_CODE)

@@ -18,6 +18,9 @@ from zktui.util.text import format_count
 GATE_CLOSED_CODE = "gate-closed"
 """The code of the finding that a run would have to wait before evicting its first member."""
 CONTROL_PLANE_WAIT_CODE = "control-plane-not-ready"
+OUTAGE_CODE = "outage"
+UPGRADE_CODE = "upgrade"
+VOLATILE_DATA_CODE = "emptydir-data"
 
 
 class FindingLevel(enum.StrEnum):
@@ -431,12 +434,15 @@ class Gate(Struct, frozen=True):
     """Whether the member, once evicted, waits for a new node while its own is kept."""
     resume_flags: tuple[str, ...] = ()
     """The arguments of `zktui resume` that would open the gate, if any would."""
+    code: str | None = None
+    """The code of the risk that the gate stands for, if `zktui restart` lets the user accept that risk."""
 
     @classmethod
-    def blocked_until(cls, action: Action, name: GateName, evidence: str, at: float) -> Gate:
+    def blocked_until(cls, action: Action, name: GateName, evidence: str, at: float, code: str | None = None) -> Gate:
         """Return a gate that is blocked until the user takes this action."""
         kind = RemedyKind.CONFIRMATION if action.kind is ActionKind.OVERRIDE else RemedyKind.CLUSTER_CHANGE
-        return cls(name, GateStatus.BLOCKED, evidence, at, remedy=action.text, action=action, remedy_kind=kind)
+        remedy = action.text
+        return cls(name, GateStatus.BLOCKED, evidence, at, remedy=remedy, action=action, remedy_kind=kind, code=code)
 
     @property
     def is_open(self) -> bool:

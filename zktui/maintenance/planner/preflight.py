@@ -26,7 +26,16 @@ from zktui.maintenance.gates.no_rollout import get_next_revision, unready_ordina
 from zktui.maintenance.gates.remediations import describe_proposed_limit, find_discard_action
 from zktui.maintenance.gates.rollout_in_progress import check_update
 from zktui.maintenance.model.options import NO_HOLD, HoldKind, Options, Until
-from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLevel, RemedyKind
+from zktui.maintenance.model.plan import (
+    OUTAGE_CODE,
+    UPGRADE_CODE,
+    VOLATILE_DATA_CODE,
+    Action,
+    ActionKind,
+    Finding,
+    FindingLevel,
+    RemedyKind,
+)
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.snapshot.recreation import list_recreation_findings
@@ -200,8 +209,8 @@ def _check_quorum(snapshot: ClusterSnapshot, ensemble: Ensemble, options: Option
 
 def _build_outage_finding(text: str, options: Options) -> Finding:
     if options.accept_outage:
-        return Finding(FindingLevel.WARN, text, code="outage", remedy_kind=RemedyKind.OPTION)
-    return Finding(FindingLevel.STOP, text, "use --accept-outage", code="outage", remedy_kind=RemedyKind.OPTION)
+        return Finding(FindingLevel.WARN, text, code=OUTAGE_CODE, remedy_kind=RemedyKind.OPTION)
+    return Finding(FindingLevel.STOP, text, "use --accept-outage", code=OUTAGE_CODE, remedy_kind=RemedyKind.OPTION)
 
 
 def _build_degraded_finding(snapshot: ClusterSnapshot, ensemble: Ensemble, quorum: QuorumStatus, name: str) -> Finding:
@@ -280,7 +289,7 @@ def check_member(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member, 
         revision = get_next_revision(owner, pod)
         if pod.revision and revision and pod.revision != revision:
             text = f"Evicting {pod.name} also upgrades it: revision {pod.revision} → {revision}"
-            yield Finding(FindingLevel.WARN, text, _CONFIRM_REMEDY, code="upgrade")
+            yield Finding(FindingLevel.WARN, text, _CONFIRM_REMEDY, code=UPGRADE_CODE)
 
     yield from _check_data_size(snapshot, ensemble, pod)
 
@@ -299,7 +308,7 @@ def check_member_data(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, o
         and loss.level is FindingLevel.STOP
         and data_loss.is_loss_accepted(snapshot, ensemble, pod, options)
     ):
-        yield Finding(FindingLevel.WARN, f"{loss.text} (accepted by --delete-emptydir-data)", code="emptydir-data")
+        yield Finding(FindingLevel.WARN, f"{loss.text} (accepted by --delete-emptydir-data)", code=VOLATILE_DATA_CODE)
     elif loss is not None:
         yield loss
     elif volatile:
@@ -312,7 +321,7 @@ def check_member_data(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, o
         in_statefulset = ensemble.get_owner_group(pod).controller is None
         needs_confirmation = in_statefulset and data_loss.is_on_scratch_volume(volatile)
         remedy = _CONFIRM_REMEDY if needs_confirmation else "the run evicts it only while all other members are up"
-        yield Finding(FindingLevel.WARN, text, remedy, code="emptydir-data")
+        yield Finding(FindingLevel.WARN, text, remedy, code=VOLATILE_DATA_CODE)
     elif unknown := data_loss.check_data_dirs_known(snapshot, ensemble, pod):
         yield unknown
 

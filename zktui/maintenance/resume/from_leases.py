@@ -320,7 +320,7 @@ class LeaseObserver:
         paths = list_run_journals(self._folder, run_id) if ran_here else ()
         alive = any(has_live_writer(path) for path in paths)
 
-        if parse_operation_kind(lease.holder) is not None:  # a rollout, drill or repair leaves the record in place
+        if parse_operation_kind(lease.holder) is not None:  # any other operation leaves the record in place
             lease = replace(lease, holder="", resource_version="")
         return LeasedRun(
             lease=lease,

@@ -47,7 +47,7 @@ async def find_ensembles(
         return is_displayed or any(ensemble.owns(pod) for pod in node_pods)
 
     affected = tuple(filter(is_affected, joined))
-    return await _join_namespaces(cluster, members, affected)
+    return await join_namespaces(cluster, members, affected)
 
 
 async def _collect_groups(
@@ -84,7 +84,7 @@ async def _list_non_statefulset_pods(cluster: KubeClient, namespaces: Sequence[s
     return pods
 
 
-async def _join_namespaces(
+async def join_namespaces(
     cluster: KubeClient, members: MemberClient, ensembles: tuple[Ensemble, ...]
 ) -> tuple[Ensemble, ...]:
     """Merge the parts of each ensemble that spans several namespaces. The result takes the key of its first part."""

@@ -1,6 +1,6 @@
 """The rules of the maintenance Lease: who holds it, and when it can be acquired.
 
-Every operation that stops members (a maintenance, a rollout, a drill or a requested repair) holds the
+Every operation that stops members (a maintenance, a restart, a rollout, a drill or a repair) holds the
 coordination.k8s.io Lease `zktui-maintenance` in the ensemble's namespace. As in client-go's leader election, another
 holder's Lease expires only after it has been observed unchanged for its whole duration by the local clock, because the
 clocks of two machines can differ by minutes. An expired Lease with an unfinished run cannot be acquired for other work
@@ -40,12 +40,14 @@ class OperationKind(enum.StrEnum):
     """An operation other than a maintenance that moves members, as named in the Lease's holder."""
 
     ROLLOUT = "rollout"
+    RESTART = "restart"
     DRILL = "drill"
     REPAIR = "repair"
 
 
 OPERATION_DESCRIPTIONS = {
     OperationKind.ROLLOUT: "is rolling out an update",
+    OperationKind.RESTART: "is restarting a member",
     OperationKind.DRILL: "is running a drill",
     OperationKind.REPAIR: "is repairing a member",
 }

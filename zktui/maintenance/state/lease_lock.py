@@ -1,4 +1,4 @@
-"""The Lease as a lock for operations outside a maintenance run: rollouts, drills and repairs.
+"""The Lease as a lock for operations outside a maintenance run: restarts, rollouts, drills and repairs.
 
 The Lease is acquired when it is free or observed to expire (see `state.lease`), renewed while members are moved, and
 released at the end. The Lease of a killed process expires.

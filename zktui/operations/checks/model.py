@@ -106,7 +106,7 @@ class Check(Struct, frozen=True):
     inapplicable_reason: str = ""
     """Why the check does not apply to this ensemble, in which case it needs no evidence, or "" if it applies."""
     next_command: str | None = None
-    """A command that shows more of the problem, and changes nothing."""
+    """A command that shows more of the problem, or that restarts a member under zktui's checks."""
     unmeasured_reason: str | None = None
     """Why its signal is unavailable or undecided, in which case the check is skipped."""
     unknown_advice: str = ""

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from zktui.maintenance.model.plan import Gate, GateStatus
+from zktui.maintenance.model.plan import GateStatus
 from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
-from zktui.operations.summary import WAITING, Obstacle, ObstacleCode, OperationPreview, OperationResult
-from zktui.util.document import BULLET, FAILED, PASSED, Command, Fields, Paragraph, build_section
+from zktui.operations.summary import Obstacle, ObstacleCode, OperationPreview, OperationResult, build_gate_paragraph
+from zktui.util.document import BULLET, FAILED, Command, Fields, Paragraph, build_section
 from zktui.util.text import format_count, format_duration, join_names, to_sentence
-
-GATE_MARKS = {GateStatus.OK: PASSED, GateStatus.WAITING: WAITING, GateStatus.BLOCKED: FAILED}
 
 
 def format_event(event: JournalEvent) -> str:
@@ -34,7 +32,7 @@ def build_process_preview(review: ProcessReview, read_only_reason: str = "") -> 
         summary=f"Kills the ZooKeeper process in pod {review.ensemble.namespace}/{review.member}.{role}",
         details=(
             build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
-            build_section("Checks", map(_build_gate_paragraph, review.gates)),
+            build_section("Checks", map(build_gate_paragraph, review.gates)),
         ),
         obstacles=obstacles,
         findings=review.findings,
@@ -143,7 +141,3 @@ def _list_read_only_obstacles(reason: str) -> tuple[Obstacle, ...]:
 
 def _list_times(*milestones: tuple[str, float | None]) -> tuple[tuple[str, str], ...]:
     return tuple((label, f"+{format_duration(seconds)}") for label, seconds in milestones if seconds is not None)
-
-
-def _build_gate_paragraph(gate: Gate) -> Paragraph:
-    return Paragraph(gate.summary, GATE_MARKS[gate.status])

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from zktui.core.zookeeper.types import Member, ServerMode
+from zktui.maintenance.engine.quorum_tally import describe_quorum_loss
 from zktui.operations.rollout.member_order import describe_quorum, list_outdated, plan_order
 from zktui.operations.rollout.preconditions import NO_WAIVERS, format_rollout_command
 from zktui.operations.rollout.result import AbortCause, RolloutResult, RolloutStatus
@@ -320,20 +321,10 @@ def _iter_statistics(result: RolloutResult) -> Iterator[tuple[str, str]]:
         yield "Ephemeral znodes", sessions.describe_ephemerals()
 
     if takeover is not None:
-        yield "Quorum loss", _describe_quorum_loss(takeover)
+        yield "Quorum loss", describe_quorum_loss(takeover.seconds_without_quorum, takeover.seconds_unknown)
         yield "Last seen", takeover.quorum
         if result.manager:
             yield "Managed by", result.manager
-
-
-def _describe_quorum_loss(takeover: Takeover) -> str:
-    if takeover.seconds_without_quorum:
-        text = f"about {format_duration(takeover.seconds_without_quorum)}, including elections"
-    else:
-        text = "none seen"
-    if takeover.seconds_unknown:
-        text += f" (unknown for {format_duration(takeover.seconds_unknown)})"
-    return text
 
 
 def _describe_minimum(serving: int, result: RolloutResult) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive
+from zktui.maintenance.engine.quorum_tally import QuorumTally
 from zktui.maintenance.engine.quorum_tracker import ANNOUNCE_AFTER
 from zktui.maintenance.engine.session_counter import SessionCounter
 from zktui.maintenance.model.client_sessions import ExpiryStep, SessionCount, StepExpiries
@@ -27,17 +28,13 @@ class RolloutProgress:
         self._expected_at: float | None = None
         """When the ensemble last had a quorum, and lacked no more than the member that was restarting."""
         self._is_announced: bool = False
-        self._epoch: int | None = None
-        self._polled_at: float | None = None
         self._pods: dict[str, PodKey] = {}
         """Every pod seen so far, by UID."""
         self.released: set[str] = set()
         """The UIDs of the pods whose restart passed the gates."""
         self.restarted: list[PodKey] = []
         """The pods that were deleted, by zktui or otherwise, in order."""
-        self.seconds = dict.fromkeys(QuorumHealth, 0.0)
-        """The time that the quorum spent in each state."""
-        self.elections = 0
+        self.tally = QuorumTally()
         self.min_serving: tuple[int, bool] | None = None
         """The fewest voters that were serving, and whether a running member was unreachable at that time."""
         self.latest: RolloutSnapshot | None = None
@@ -59,14 +56,11 @@ class RolloutProgress:
         self._report_expiries()
         self._sessions.update(snapshot.cluster_snapshot, self.released)
 
-        if self._polled_at is not None:
-            self.seconds[snapshot.quorum.health] += now - self._polled_at
-        self._polled_at = now
+        self.tally.record(snapshot.quorum, now)
         if not snapshot.failed:
             self.latest_read = snapshot
 
         self._track_restarts(snapshot, now)
-        self._track_elections(snapshot.quorum.epoch)
         self._track_min_serving(snapshot, now)
         self._report_members(snapshot)
         self._report_quorum(snapshot, now)
@@ -82,15 +76,6 @@ class RolloutProgress:
         self.restarted += newly_deleted
         if newly_deleted or any(pod.is_terminating for pod in pods):
             self._sessions.ledger.record_disruption(now)
-
-    def _track_elections(self, epoch: int | None) -> None:
-        if epoch is None:
-            return
-        if self._epoch is not None and epoch > self._epoch:
-            # Each election starts an epoch, even between two polls.
-            was_standalone = self._epoch == 0
-            self.elections += 1 if was_standalone else epoch - self._epoch
-        self._epoch = epoch
 
     def _track_min_serving(self, snapshot: RolloutSnapshot, now: float) -> None:
         quorum = snapshot.quorum

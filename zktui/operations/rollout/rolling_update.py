@@ -176,7 +176,7 @@ class RollingUpdate:
             seconds=seconds,
             replaced=tuple(self._replaced),
             outdated=outdated,
-            elections=self._progress.elections,
+            elections=self._progress.tally.elections,
             min_serving=min_serving,
             forbidden=forbidden,
             min_serving_uncertain=uncertain,
@@ -519,8 +519,8 @@ class RollingUpdate:
             finished=finished,
             restarted=restarted,
             unchecked=progress.list_unchecked(),
-            seconds_without_quorum=progress.seconds[QuorumHealth.NO_QUORUM],
-            seconds_unknown=progress.seconds[QuorumHealth.UNKNOWN],
+            seconds_without_quorum=progress.tally.seconds[QuorumHealth.NO_QUORUM],
+            seconds_unknown=progress.tally.seconds[QuorumHealth.UNKNOWN],
             quorum=describe_quorum(snapshot),
         )
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import ClassVar
 
@@ -65,6 +65,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("c", "cordon(True)", "Cordon"),
         Binding("c", "cordon(False)", "Uncordon"),
+        Binding("R", "restart", "Restart"),
         Binding("t", "shell", "Shell"),
         Binding("w", "replies", "Replies"),
         Binding("p,P", "previous_log", "Previous log", key_display="p"),
@@ -83,10 +84,15 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         diagnosis: LiveDiagnosis,
         *,
         asks_cordon: bool = False,
+        on_restart: Callable[[], None] | None = None,
     ) -> None:
-        """With `asks_cordon`, a schedulable node's screen opens with the question whether to cordon it."""
+        """With `asks_cordon`, a schedulable node's screen opens with the question whether to cordon it.
+
+        `on_restart` opens the review of a restart, if the subject is a member.
+        """
         super().__init__()
         self._diagnosis = diagnosis
+        self._on_restart = on_restart
         self._asks_cordon = asks_cordon
         self._metrics: Reply[ServerMetrics] | None = None
         self._session = session
@@ -257,6 +263,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             return isinstance(self._subject, Pod)
         if action == "shell":
             return isinstance(self._subject, Pod) and self._session.settings.allows_shell
+        if action == "restart":
+            return self._on_restart is not None
         if action != "cordon":
             return True
         is_loaded_node = not self._namespace and self._document is not None
@@ -267,6 +275,10 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
     @property
     def _is_cordoned(self) -> bool:
         return get_bool(self._document, "spec", "unschedulable")
+
+    def action_restart(self) -> None:
+        if self._on_restart is not None:
+            self._on_restart()
 
     def action_cordon(self, cordon: bool) -> None:
         """Cordon or uncordon the node. Ask first, because the user who cordoned it may still be working on it."""

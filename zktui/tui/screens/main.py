@@ -95,6 +95,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("H", "dashboard", "Dashboard"),
         Binding("enter", "details", "Details"),
         Binding("d", "details", "Details", show=False),
+        Binding("R", "restart", "Restart"),
         Binding("l", "member_logs", "Member's logs", show=False),
         Binding("t", "shell", "Shell", show=False),
         Binding("z", "zoom", "Zoom"),
@@ -465,6 +466,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             return self.focused is self._ensemble_pane.grid
         if action == "shell":
             return self.focused is self._ensemble_pane.grid and self._session.settings.allows_shell
+        if action == "restart":
+            return self.focused is self._ensemble_pane.grid and self._can_restart
         if action in ("focus_pane", "zoom", "maintain", "dashboard", "incident", "problems"):
             return self._empty_state is None
         return True
@@ -619,6 +622,26 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         if isinstance(pod, Pod) and self.ensemble is not None:
             open_shell(get_app(self), self._session, self.ensemble.ensemble, pod)
 
+    @property
+    def _can_restart(self) -> bool:
+        return self._session.objects is not None and not self._session.settings.read_only
+
+    def action_restart(self) -> None:
+        if isinstance(pod := self._get_object_under_cursor(), Pod):
+            self._review_restart(pod)
+
+    def _review_restart(self, pod: Pod) -> None:
+        from zktui.tui.operations.operation_screen import OperationScreen  # noqa: PLC0415  # lazy import
+        from zktui.tui.operations.restart import RestartOperation  # noqa: PLC0415  # likewise
+
+        session = self._session
+        view = self.ensemble
+        if view is None or session.restarts is None:
+            return
+        operation = RestartOperation(session.restarts, view.ensemble, pod.name)
+        screen = OperationScreen(session, self._painter, self._diagnosis, self._operation_runner, operation, view.key)
+        get_app(self).push_screen(screen)
+
     def action_budget(self) -> None:
         """Show the details of the ensemble's PDBs. If there are several, closing one reveals the next."""
         ensemble = self.ensemble
@@ -630,7 +653,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def _open_details(self, subject: Pod | Node | DisruptionBudget, *, asks_cordon: bool = False) -> None:
         from zktui.tui.ensemble.details import DetailsScreen  # noqa: PLC0415  # lazy import
 
-        screen = DetailsScreen(self._session, self._painter, subject, self._diagnosis, asks_cordon=asks_cordon)
+        on_restart = partial(self._review_restart, subject) if isinstance(subject, Pod) and self._can_restart else None
+        screen = DetailsScreen(
+            self._session, self._painter, subject, self._diagnosis, asks_cordon=asks_cordon, on_restart=on_restart
+        )
         get_app(self).push_screen(screen)
 
     def action_dashboard(self) -> None:

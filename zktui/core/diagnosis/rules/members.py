@@ -16,6 +16,7 @@ from zktui.core.diagnosis.member_state import (
     describe_remedy,
     find_down_state,
     format_inspect_command,
+    format_remedy_command,
     iter_missing_pods,
     iter_missing_voters,
 )
@@ -123,6 +124,7 @@ def _build_down_problem(member: Member, state: DownState, facts: Facts) -> Probl
     is_silent = state in (DownState.UNRESPONSIVE, DownState.NO_CONTACT)
     error = member.report.error
 
+    has_own_step = fault.cause is not None and fault.cause.next_step is not None
     problem = Problem(
         code=MEMBER_UNKNOWN if is_silent and member.is_unknown else MEMBER_DOWN,
         severity=Severity.WARNING,
@@ -133,7 +135,7 @@ def _build_down_problem(member: Member, state: DownState, facts: Facts) -> Probl
         quote=fault.quote,
         caution=_warn_of_readiness(pod, facts) if state is DownState.NO_LEADER else None,
         next_step=describe_remedy(down, facts),
-        command=format_inspect_command(down, facts),
+        command=format_inspect_command(down, facts) if has_own_step else format_remedy_command(down, facts),
         place=state.place,
         is_repetition=has_only_state and _is_named_by_quorum_problem(state, facts),
     )

@@ -21,6 +21,7 @@ from zktui.core.diagnosis.member_state import (
     describe_remedy,
     find_down_state,
     format_inspect_command,
+    format_remedy_command,
     iter_missing_voters,
 )
 from zktui.core.diagnosis.problem import Place, Problem, Severity, SubjectKind
@@ -224,11 +225,12 @@ def _advise_on_restoring(
 ) -> QuorumAdvice:
     first = next((voter for voter in to_restore if faults.has_cause(voter.name)), to_restore[0])
     needed = tuple(voter.name for voter in to_restore)
+    is_unexplained = not faults.has_cause(first.name)
     advice = QuorumAdvice(
         code=first.state,
         cause=_describe_states(down, facts),
         action=describe_remedy(first, facts),
-        command=format_inspect_command(first, facts),
+        command=format_remedy_command(first, facts) if is_unexplained else format_inspect_command(first, facts),
         place=first.state.place,
         down=tuple(voter.name for voter in down),
         to_restore=needed,
@@ -237,7 +239,7 @@ def _advise_on_restoring(
     if not is_electing and (scale_down := explain_scale_down(needed, facts)):
         return _blame(scale_down, replace(advice, command=None), down, facts)
 
-    if faults.has_cause(first.name):
+    if not is_unexplained:
         advice = _blame(faults.build_culprit(first.name), advice, down, facts)
     action = f"bring back {join_names(needed)}. {capitalize_first(advice.action)}"
     if not is_electing:

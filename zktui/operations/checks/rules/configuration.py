@@ -12,8 +12,10 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 
+from zktui.core.advice.command_hints import format_restart
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.config_file import HIDDEN_VALUE
+from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult
@@ -215,16 +217,26 @@ def _get_file_settings(inventory: Inventory, name: str) -> dict[str, Lookup[Conf
     return lookups
 
 
+def _format_first_restart(inventory: Inventory, evidence: Iterable[CheckEvidence], result: CheckResult) -> str | None:
+    """Return the command that restarts one of the members with this result. The leader comes last."""
+    names = {item.member for item in evidence if item.result is result}
+    members = (member for member in inventory.members if member.pod.name in names)
+    first = min(members, key=lambda member: member.role is ServerMode.LEADER, default=None)
+    return format_restart(first.pod.namespace, first.pod.name) if first is not None else None
+
+
 def _check_zoo_cfg(inventory: Inventory) -> Check:
+    evidence = tuple(_compare_members(inventory, _get_file_settings(inventory, "config"), "keys"))
     return Check(
         code="configuration.zoo-cfg",
         chapter=Chapter.CONFIGURATION,
         title="zoo.cfg consistency",
-        evidence=tuple(_compare_members(inventory, _get_file_settings(inventory, "config"), "keys")),
+        evidence=evidence,
         advice=(
             "Members with different timing or voter settings can drop out of the quorum. Finish the rolling update, "
-            "or restart the pod that differs while all other members are up."
+            "or restart the pod that differs."
         ),
+        next_command=_format_first_restart(inventory, evidence, CheckResult.FAIL),
         manual_command="for i in 0 1 2; do kubectl exec zk-$i -- cat /opt/zookeeper/conf/zoo.cfg; done",
     )
 
@@ -398,6 +410,7 @@ def _check_running_servers(inventory: Inventory) -> Check:
         title="Running configuration consistency",
         evidence=evidence,
         advice=_get_blocker_advice(replies) if blocked else advice,
+        next_command=None if blocked else _format_first_restart(inventory, evidence, CheckResult.FAIL),
         unknown_advice=_get_blocker_advice(replies),
         manual_command="kubectl exec zk-0 -- sh -c 'printf conf | nc 127.0.0.1 2181'",
     )
@@ -408,12 +421,14 @@ def _check_in_effect(inventory: Inventory) -> Check:
     replies = _parse_conf_replies(inventory)
     files = _get_file_settings(inventory, "config")
     blocker_advice = _get_blocker_advice(replies)
+    evidence = tuple(_evaluate_in_effect(member, written, replies[member]) for member, written in files.items())
     return Check(
         code="configuration.in-effect",
         chapter=Chapter.CONFIGURATION,
         title="Pending zoo.cfg changes",
-        evidence=tuple(_evaluate_in_effect(member, written, replies[member]) for member, written in files.items()),
+        evidence=evidence,
         advice=blocker_advice or "A server reads zoo.cfg only at startup. Restart the member to apply the change.",
+        next_command=None if blocker_advice else _format_first_restart(inventory, evidence, CheckResult.WARN),
         unknown_advice=blocker_advice,
     )
 

@@ -1,0 +1,1 @@
+"""Restarts one member by evicting its pod, under the gates of a maintenance."""

@@ -1,0 +1,80 @@
+"""The preview and the result of a restart."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from zktui.core.zookeeper.types import ServerMode
+from zktui.maintenance.engine.quorum_tally import describe_quorum_loss
+from zktui.maintenance.model.plan import Finding, FindingLevel, Gate
+from zktui.operations.restart.model import EvictionState, RestartResult, RestartReview, RestartStatus
+from zktui.operations.summary import (
+    OperationPreview,
+    OperationResult,
+    build_gate_paragraph,
+)
+from zktui.util.document import Command, Fields, Paragraph, build_section
+from zktui.util.text import format_duration, to_sentence
+
+_ROLES = {
+    ServerMode.LEADER: "It is the leader, so an election follows, and all clients reconnect.",
+    ServerMode.FOLLOWER: "It is a follower, so only its own clients reconnect.",
+    ServerMode.OBSERVER: "It is an observer, so only its own clients reconnect.",
+}
+
+
+def build_restart_preview(review: RestartReview) -> OperationPreview:
+    return OperationPreview(
+        summary=_summarize(review),
+        details=(build_section("Checks", map(build_gate_paragraph, _list_unreported_gates(review))),),
+        obstacles=review.obstacles,
+        findings=tuple(_mark_acknowledged(finding, review) for finding in review.findings),
+        can_start=not review.obstacles,
+        waiting_checks=len(review.waiting_gates),
+    )
+
+
+def _summarize(review: RestartReview) -> str:
+    member = review.member
+    if member is None:
+        return ""
+    summary = f"Evicts pod {member.pod.namespace}/{member.pod.name}, and waits until it has rejoined."
+    return f"{summary} {_ROLES[member.role]}" if member.role in _ROLES else summary
+
+
+def _list_unreported_gates(review: RestartReview) -> list[Gate]:
+    """Return the gates that are no problem of the verdict. Those that would wait matter only if there is none."""
+    if review.obstacles:
+        return []
+    waiting = {gate.name: gate for gate in review.waiting_gates}
+    return [waiting.get(gate.name, gate) for gate in review.gates if gate.is_open or gate.name in waiting]
+
+
+def _mark_acknowledged(finding: Finding, review: RestartReview) -> Finding:
+    if not finding.needs_acknowledgment or finding in review.unacknowledged:
+        return finding
+    return Finding(FindingLevel.WARN, f"{finding.text} (acknowledged)", code=finding.code)
+
+
+def build_restart_result(result: RestartResult) -> OperationResult:
+    hint = Paragraph(result.hint, indent=1) if result.hint else None
+    command = Command(result.command, indent=2) if result.command is not None else None
+    figures = Fields(tuple(_iter_figures(result)), indent=1) if result.eviction is EvictionState.EVICTED else None
+    return OperationResult(
+        succeeded=result.status is RestartStatus.DONE,
+        text=to_sentence(result.message),
+        details=(build_section("", figures), build_section("", hint, command)),
+        is_unknown=result.eviction is EvictionState.UNKNOWN,
+    )
+
+
+def _iter_figures(result: RestartResult) -> Iterator[tuple[str, str]]:
+    yield "Duration", format_duration(result.seconds)
+    yield "Leader", result.leader or "none"
+    yield "Elections", str(result.elections)
+    if result.elections and not (result.seconds_without_quorum or result.seconds_unknown):
+        yield "Quorum loss", "only the election, which ended between two polls"
+    else:
+        yield "Quorum loss", describe_quorum_loss(result.seconds_without_quorum, result.seconds_unknown)
+    if result.sessions is not None:
+        yield "Sessions expired", result.sessions.describe_expired(with_steps=False)

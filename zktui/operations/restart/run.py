@@ -1,0 +1,162 @@
+"""One restart, from acquiring the Lease to its result."""
+
+from __future__ import annotations
+
+from zktui.core.advice import command_hints
+from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
+from zktui.maintenance.engine.monitor import create_monitor
+from zktui.maintenance.engine.quorum_tally import QuorumTally
+from zktui.maintenance.engine.session_counter import SessionCounter
+from zktui.maintenance.model.client_sessions import ExpiryStep
+from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
+from zktui.maintenance.state.lease_lock import LeaseLock
+from zktui.operations.restart.evict import GatedEviction
+from zktui.operations.restart.model import (
+    EvictionState,
+    RestartClients,
+    RestartControls,
+    RestartEndedError,
+    RestartResult,
+    RestartReview,
+    RestartStatus,
+)
+from zktui.operations.restart.rejoin import RejoinWait
+from zktui.operations.restart.review import list_namespaces
+from zktui.operations.summary import ProgressEvent, ProgressKind
+from zktui.util.structs import replace
+
+
+class MemberRestart:
+    """Runs the restart of a review that has no obstacles. Call `run` only once."""
+
+    def __init__(self, clients: RestartClients, review: RestartReview, controls: RestartControls) -> None:
+        assert review.member is not None, "a review without obstacles has a member"
+        self._clock = clients.clock
+        self._controls = controls
+        self._pod = review.member.pod
+        self._monitor = create_monitor(clients, review.ensemble)
+        self._monitor.compares_data = DATA_DIFFERS not in review.request.acknowledged
+
+        holder = format_holder(clients.identity, OperationKind.RESTART, generate_run_id(clients.clock.timestamp()))
+        self._locks = [
+            LeaseLock(clients.cluster, clients.clock, namespace, holder, self._emit, clients.lease_observations)
+            for namespace in list_namespaces(review.ensemble)
+        ]
+        self._eviction = GatedEviction(clients, review, self._monitor, self._locks, controls, self._emit)
+        self._rejoin = RejoinWait(clients, review.request, self._monitor, self._pod, controls, self._emit)
+
+        self._sessions = SessionCounter(clients.members, clients.clock, clients.logs, review.ensemble)
+        self._tally = QuorumTally()
+        self._leader = ""
+        self._evicted_at = 0.0
+
+    async def run(self) -> RestartResult:
+        """Restart the member. Raises `RunStartError` if a Lease cannot be acquired."""
+        try:
+            for lock in self._locks:
+                await lock.acquire()
+            return await self._restart()
+        finally:
+            await self._sessions.close()
+            for lock in self._locks:
+                await lock.release()
+
+    async def _restart(self) -> RestartResult:
+        try:
+            # A member's count of expired sessions dies with it, and must be read before the gates' evidence.
+            await self._monitor.poll(for_gates=False)
+            self._observe_before_eviction()
+            await self._sessions.read_now()
+
+            await self._eviction.evict(self._observe_before_eviction)
+            self._evicted_at = self._clock.now()
+            async with self._monitor.reporting_causes(self._emit):
+                message = await self._rejoin.wait(self._observe_after_eviction)
+        except RestartEndedError as ended:
+            return self._add_figures(self._describe_ending(ended))
+
+        await self._sessions.read_now()
+        return self._add_figures(RestartResult(RestartStatus.DONE, message, EvictionState.EVICTED))
+
+    def _observe_before_eviction(self) -> None:
+        self._rejoin.observe_original()
+        self._sessions.update(self._monitor.snapshot, stopped=())
+        self._sessions.count(ExpiryStep.START, "")
+
+        quorum = self._evaluate_quorum()
+        self._leader = quorum.leader
+        self._tally = QuorumTally()
+        self._tally.record(quorum, self._clock.now())
+
+    async def _observe_after_eviction(self) -> None:
+        now = self._clock.now()
+        snapshot = self._monitor.snapshot
+        if any(pod.uid == self._pod.uid for pod in snapshot.get_member_pods(self._monitor.ensemble)):
+            self._sessions.ledger.record_disruption(now)
+        self._sessions.update(snapshot, stopped=(self._pod.uid,))
+
+        quorum = self._evaluate_quorum()
+        self._tally.record(quorum, now)
+        if quorum.leader and quorum.leader != self._leader:
+            change = f"Leader changed: {self._leader} →" if self._leader else "Leader elected:"
+            self._emit(f"{change} {quorum.leader}")
+            self._leader = quorum.leader
+
+        await self._renew_leases()
+
+    async def _renew_leases(self) -> None:
+        """Keep other operations out until the member is back. Watching it needs no Lease, so a loss only warns."""
+        for lock in self._locks:
+            if lock.lease is None:
+                continue
+            try:
+                await lock.renew()
+            except RunStartError as error:
+                self._emit(f"Warning: {error.message}", ProgressKind.WARNING)
+
+    def _evaluate_quorum(self) -> QuorumStatus:
+        return self._monitor.snapshot.evaluate_quorum(self._monitor.ensemble, self._clock.now())
+
+    def _describe_ending(self, ended: RestartEndedError) -> RestartResult:
+        """Say what state the restart leaves, and what to do next."""
+        name = self._pod.name
+        state = self._eviction.state
+        if state is EvictionState.NOT_EVICTED:
+            message = f"{ended.message}. {name} was not evicted"
+            return RestartResult(ended.status, message, state, ended.hint, ended.command)
+
+        command = command_hints.format_zktui("status", namespace=self._pod.namespace)
+        if state is EvictionState.UNKNOWN:
+            status = RestartStatus.STOPPED if ended.status is RestartStatus.STOPPED else RestartStatus.FAILED
+            message = f"{ended.message}. It is unknown whether {name} was evicted"
+            return RestartResult(status, message, state, "Stop no other member before you have checked:", command)
+
+        quorum = self._evaluate_quorum()
+        hint = "To see what the members need:"
+        if quorum.health is QuorumHealth.QUORUM and ended.status is not RestartStatus.FAILED:
+            voters = f"{quorum.serving}/{quorum.voters} voters are up"
+            hint = f"{voters}. Stop no other member before {name} has rejoined. To check:"
+        return RestartResult(ended.status, ended.message, state, hint, command)
+
+    def _add_figures(self, result: RestartResult) -> RestartResult:
+        if result.eviction is not EvictionState.EVICTED:
+            return result
+        successor = self._rejoin.successor
+        return replace(
+            result,
+            replacement=successor.pod.name if successor is not None else None,
+            seconds=self._clock.now() - self._evicted_at,
+            elections=self._tally.elections,
+            seconds_without_quorum=self._tally.seconds[QuorumHealth.NO_QUORUM],
+            seconds_unknown=self._tally.seconds[QuorumHealth.UNKNOWN],
+            leader=self._evaluate_quorum().leader or None,
+            sessions=self._sessions.count(ExpiryStep.RESTART, self._pod.name),
+        )
+
+    def _emit(self, text: str, kind: ProgressKind = ProgressKind.STEP) -> None:
+        pod = self._pod
+        is_restarting = self._eviction.state is not EvictionState.NOT_EVICTED
+        restarting = (pod.namespace, pod.name) if is_restarting else None
+        self._controls.on_progress(ProgressEvent(self._clock.timestamp(), text, pod.name, kind, restarting))
