@@ -8,7 +8,7 @@ _KUBECTL_COMMANDS = (
     "annotate|apply|cordon|create|delete|describe|drain|exec|get|label|logs(?! has| shows|;)|patch|rollout|scale|set|"
     "taint|top|uncordon|wait"
 )
-_ZKTUI_COMMANDS = "abort|check|deploy|drill|maintain|probe|resume|rollout|set-resources|status|where"
+_ZKTUI_COMMANDS = "abort|check|deploy|drill|maintain|probe|restart|resume|rollout|set-resources|status|where"
 """The commands that connect to a cluster. `runs` and `demo` do not."""
 _BARE_COMMAND_PATTERN = re.compile(
     rf"\b(?:kubectl (?:-n \S+ )?(?:{_KUBECTL_COMMANDS})|zktui (?:-n \S+ )?(?:{_ZKTUI_COMMANDS}))\b[^\n]*"

@@ -108,6 +108,7 @@ class WriteCase:
 WRITE_CASES = (
     WriteCase("maintain", "{node} --yes --probe-writes"),
     WriteCase("maintain", "{node} --yes --exec true --until rebooted"),
+    WriteCase("restart", "zk-1 --yes"),
     WriteCase("deploy", "--name other --yes"),
     WriteCase("deploy", "--cpu 123m --force --yes"),
     WriteCase("set-resources", "--requests cpu=123m --yes"),
