@@ -25,6 +25,8 @@ async def test_view_role_can_read_but_not_maintain(live_cluster: RealCluster) ->
         denied = await viewer.zktui("maintain", viewer.get_node_name("zk-0"), "--yes")
         assert denied.code == 4, denied
         assert "patch nodes" in denied.out + denied.err
+        denied = await viewer.zktui("restart", "zk-0", "--yes")
+        assert denied.code == 4, denied
         assert viewer.list_pod_uids() == before and viewer.list_cordoned_nodes() == []
 
 
@@ -32,6 +34,15 @@ async def test_maintain_role_can_run_node_maintenance(live_cluster: RealCluster)
     follower = live_cluster.find_member("follower")
     with user_with_roles(live_cluster, "zktui-maintain") as maintainer:
         result = await maintainer.zktui("maintain", follower["node"], "--yes")
+        assert result.code == 0, result
+        assert not re.search(r"(?i)permission|permitted|forbidden", result.out + result.err), result
+    assert index_members(wait_for_healthy(live_cluster))[follower["pod"]]["uid"] != follower["uid"]
+
+
+async def test_maintain_role_can_restart_a_member(live_cluster: RealCluster) -> None:
+    follower = live_cluster.find_member("follower")
+    with user_with_roles(live_cluster, "zktui-maintain") as maintainer:
+        result = await maintainer.zktui("restart", follower["pod"], "--yes")
         assert result.code == 0, result
         assert not re.search(r"(?i)permission|permitted|forbidden", result.out + result.err), result
     assert index_members(wait_for_healthy(live_cluster))[follower["pod"]]["uid"] != follower["uid"]

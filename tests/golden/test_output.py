@@ -2,6 +2,7 @@
 
 import asyncio
 import dataclasses
+import math
 import shlex
 from unittest.mock import Mock
 
@@ -15,6 +16,7 @@ from tests.unit.cli.handlers.samples import LEASE_DENIED, PROD_RUN, RUN, STAGING
 from tests.unit.cli.handlers.status_helpers import make_session
 from tests.unit.core.diagnosis.faults import restart_often
 from tests.unit.maintenance.engine.recording import FakeProbe
+from tests.unit.operations.restart.harness import RestartHarness
 from tests.unit.operations.rollout.helpers import FakeApplyClient
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from tests.unit.znodes.fake_client import FakeZnodeClient
@@ -26,8 +28,9 @@ from zktui.cli.handlers.deploy import run_deploy
 from zktui.cli.handlers.incident import IncidentRequest, run_incident
 from zktui.cli.handlers.log_format import build_json_formatter
 from zktui.cli.handlers.probe import STATUS_INTERVAL, ProbeRequest, run_probe
+from zktui.cli.handlers.restart import run_restart
 from zktui.cli.handlers.rollout import run_rollout
-from zktui.cli.handlers.rollout_common import build_result_fields
+from zktui.cli.handlers.rollout_common import ChangeOptions, build_result_fields
 from zktui.cli.handlers.status import run_status
 from zktui.cli.handlers.unfinished import UnfinishedOverview
 from zktui.cli.handlers.where import build_overview_document
@@ -39,6 +42,7 @@ from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
 from zktui.incident.signatures import SIGNATURES
 from zktui.maintenance.state.out_of_service import OutOfServiceNode
+from zktui.operations.restart.model import RestartRequest
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, FieldConflict, to_json
 from zktui.operations.rollout.result import RolloutResult, RolloutStatus
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
@@ -128,6 +132,24 @@ async def test_rollout(world, tmp_path, describe_output):
     assert_golden("rollout", lines)
     (released,) = parse_documents((STORED / "4ae89d2/printed/rollout-result.json").read_text("utf-8"))
     assert describe_documents("rollout restart", [released]) <= lines
+
+
+async def test_restart(world, tmp_path, describe_output):
+    harness = RestartHarness(tmp_path)
+    session = world.make_session(tmp_path)
+    vars(session)["restarts"] = harness.service
+
+    async def describe_restart(member, *, plan_only):
+        options = ChangeOptions(yes=True, output="json")
+        await harness.wait_for(run_restart(session, RestartRequest(member), options, plan_only=plan_only))
+        return describe_output("restart")
+
+    lines = await describe_restart("zk-0", plan_only=True)
+    lines |= await describe_restart("zk-0", plan_only=False)
+    harness.world.crash(harness.followers[0], math.inf)
+    await harness.let_pass(30)
+    lines |= await describe_restart("leader", plan_only=False)
+    assert_golden("restart", lines)
 
 
 async def test_deploy(world, tmp_path, describe_output):

@@ -63,6 +63,7 @@ GROUPS: dict[str, dict[str, str]] = {
         "maintenance/gates/down_ensembles.py": WHOLE_MODULE,
         "maintenance/gates/evaluate.py": WHOLE_MODULE,
         "maintenance/gates/foreign_disruptions.py": WHOLE_MODULE,
+        "maintenance/gates/member_restart.py": WHOLE_MODULE,
         "maintenance/gates/no_rollout.py": WHOLE_MODULE,
         "maintenance/gates/outlook.py": WHOLE_MODULE,
         "maintenance/gates/peer_links.py": WHOLE_MODULE,
@@ -122,6 +123,11 @@ GROUPS: dict[str, dict[str, str]] = {
         "maintenance/engine/lease_renewal.py": WHOLE_MODULE,
         "maintenance/state/lease.py": WHOLE_MODULE,
         "maintenance/state/lease_lock.py": WHOLE_MODULE,
+    },
+    "restart": {
+        "operations/restart/evict.py": WHOLE_MODULE,
+        "operations/restart/obstacles.py": WHOLE_MODULE,
+        "operations/restart/review.py": WHOLE_MODULE,
     },
     "rollout": {
         "operations/rollout/member_gates.py": WHOLE_MODULE,

@@ -10,7 +10,8 @@ import sys
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.e2e.drain_methods import DrainHarness, monitor_ensemble
+from tests.e2e.drain_methods import DrainHarness
+from tests.e2e.measure import monitor_ensemble
 from tests.scenarios.cluster import wait_for
 from tests.scenarios.extra_ensembles import (
     EXIT_NO_GO,
@@ -122,6 +123,6 @@ def test_interrupt_after_the_eviction_says_what_it_leaves(empty_cluster, folder)
 
         assert process.returncode == 130
         assert "zk-1 was evicted and has not rejoined yet" in output
-        holder = run_kubectl(empty_cluster, "get", "lease", "zktui-maintenance", "-o", "jsonpath={.spec.holderIdentity}")
-        assert holder == ""
+        holder_path = "jsonpath={.spec.holderIdentity}"
+        assert run_kubectl(empty_cluster, "get", "lease", "zktui-maintenance", "-o", holder_path) == ""
         wait_for_serving(empty_cluster, shape, 3)

@@ -159,7 +159,9 @@ def test_frozen_member_is_named_while_another_is_cut_off(other, ready):
     world.upsert(SourceKind.PODS, world.make_pod(2, "node-3", ready=ready))
     time_out(world, 2)
     advice = advise(world)
-    assert "bring back zk-2" in advice.action and " logs zk-2 " in advice.command
+    assert "bring back zk-2" in advice.action
+    may_be_serving = ready and other is LEADER
+    assert (" logs zk-2 " if may_be_serving else "zktui restart zk-2") in advice.command
 
 
 @pytest.mark.parametrize(

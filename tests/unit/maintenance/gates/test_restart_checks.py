@@ -22,7 +22,7 @@ from tests.unit.maintenance.cases import (
     with_paths,
     with_weights,
 )
-from zktui.core.kube.objects import POD_NAME_LABEL, Container, VolumeClaim
+from zktui.core.kube.objects import Container, VolumeClaim
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.peer_paths import PathStatus
 from zktui.core.zookeeper.types import MemberStorage, PeerAddress, ServerMode, VoterView
@@ -304,20 +304,14 @@ def test_follower_needs_the_leaders_election_port(case, order, expected):
     assert summarize(review(case, *order)) == expected
 
 
-def test_leader_is_offered_to_move_only_if_that_is_safe_and_can_help():
-    labels = {"app": "zk", POD_NAME_LABEL: "zk-2"}
-    (stop,) = review(DEAF_LEADER.pod("zk-2", labels=labels))
-    assert f"maintain node-3 --pod-selector {POD_NAME_LABEL}=zk-2 --hold 0" in stop.command
+def test_restart_of_the_leader_is_offered_only_if_that_is_safe_and_can_help():
+    (stop,) = review(DEAF_LEADER)
+    assert stop.command == "zktui restart zk-2"
     assert stop.remedy.endswith(stop.command) and "--acknowledge peer-connections" in stop.remedy
 
     for other_fault in ("zk-1 to zk-0 election", "zk-1 to zk-2 name"):
         (stop,) = review(failing(ZK_2_LEADS, "zk-0 to zk-2 election", "zk-1 to zk-2 election", other_fault))
         assert stop.needs_acknowledgment and not stop.command
-
-
-def test_leader_without_labels_is_not_offered_to_move():
-    (stop,) = review(DEAF_LEADER.pod("zk-2", labels={}))
-    assert not stop.command, "an empty selector would evict every pod"
 
 
 @for_each(

@@ -220,9 +220,10 @@ def _get_file_settings(inventory: Inventory, name: str) -> dict[str, Lookup[Conf
 def _format_first_restart(inventory: Inventory, evidence: Iterable[CheckEvidence], result: CheckResult) -> str | None:
     """Return the command that restarts one of the members with this result. The leader comes last."""
     names = {item.member for item in evidence if item.result is result}
-    members = (member for member in inventory.members if member.pod.name in names)
-    first = min(members, key=lambda member: member.role is ServerMode.LEADER, default=None)
-    return format_restart(first.pod.namespace, first.pod.name) if first is not None else None
+    leaders = {member.pod.name for member in inventory.members if member.role is ServerMode.LEADER}
+    pods = (pod for pod in inventory.pods if pod.name in names)
+    first = min(pods, key=lambda pod: pod.name in leaders, default=None)
+    return format_restart(first.namespace, first.name) if first is not None else None
 
 
 def _check_zoo_cfg(inventory: Inventory) -> Check:

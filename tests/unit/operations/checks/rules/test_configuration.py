@@ -162,6 +162,7 @@ def test_drifted_zoo_cfg_fails(drifted: str) -> None:
     inventory = with_command_result(make_healthy_inventory(), "config", make_exec_result(drifted), ("zk-1",))
     check = run_configuration_check(inventory, "zoo-cfg")
     assert get_member_results(check) == ONE_FAILS
+    assert check.next_command == "zktui restart zk-1"
 
 
 def test_unreadable_zoo_cfg_is_unknown() -> None:
@@ -215,6 +216,7 @@ def test_drifted_running_config_fails() -> None:
     assert get_member_results(check) == ONE_FAILS
     assert "syncLimit" in check.evidence[1].text
     assert list_numbers(check.evidence[1].text) == [2, 5]
+    assert check.next_command == "zktui restart zk-1"
     inventory = make_inventory_with_conf(make_conf_reply(1).replace("zk-2.zk-hs", "zk-9.zk-hs"))
     server_line_check = run_configuration_check(inventory, "running")
     assert get_member_results(server_line_check) == ONE_FAILS
@@ -234,6 +236,7 @@ def test_member_with_conf_not_whitelisted_is_unknown_or_warns() -> None:
     assert get_member_results(check) == {**ONE_UNKNOWN, "zk-1": CheckResult.WARN}
     assert "zoo.cfg" in check.evidence[1].text
     assert "4lw.commands.whitelist" in check.advice
+    assert check.next_command is None
 
 
 def test_not_serving_reply_to_conf_is_unknown() -> None:
