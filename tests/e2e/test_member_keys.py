@@ -67,9 +67,9 @@ def test_only_the_frozen_member_can_be_restarted(live_cluster, terminal, short_t
         os.kill(find_server_pid(live_cluster.kubectl("get", "pod", frozen, "-o", "json").json()), signal.SIGSTOP)
         terminal.wait_for_text("quorum 2/3")
 
-        assert "would lose quorum" in review_restart(terminal, leader)
+        assert f"lose quorum: {frozen} is" in review_restart(terminal, leader)
         terminal.press("Enter", "y", "Escape")
-        restart(terminal, frozen)
+        assert "Leader elected" not in restart(terminal, frozen)
 
     assert monitoring.stats.evictions == (frozen,)
     assert_no_outage_except_elections(monitoring.stats)

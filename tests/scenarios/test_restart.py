@@ -28,6 +28,15 @@ def list_replaced(before, after):
     return sorted(name for name, uid in before.items() if after.get(name) != uid)
 
 
+def make_shape_that_stays_ready(replicas):
+    """A frozen server fails a TCP probe once its backlog is full, and its PDB would then refuse the eviction."""
+    shape = make_shape("default", replicas)
+    _, budget, statefulset = shape.objects
+    budget["spec"]["maxUnavailable"] = 1
+    del statefulset["spec"]["template"]["spec"]["containers"][0]["readinessProbe"]
+    return shape
+
+
 def break_members(cluster, fault, *names):
     for name in names:
         assert cluster.zktui("demo", "--break", f"{fault}={name}").code == 0
@@ -48,7 +57,8 @@ def test_restart_of_the_leader_causes_one_election_and_no_outage(empty_cluster, 
         assert result["replacement"] in list_uids(empty_cluster, shape)
 
     stats = monitoring.stats
-    assert list(stats.evictions) == [result["pod"]]
+    (evicted,) = stats.evictions
+    assert result["pod"].startswith(evicted), "the monitor names a Deployment's member without the pod's suffix"
     assert stats.elections == result["elections"] == 1
     assert_no_outage_except_elections(stats)
     assert stats.writes.is_durable, stats.writes
@@ -77,36 +87,40 @@ def test_frozen_member_is_restarted_and_no_other_meanwhile(empty_cluster, folder
 
 
 def test_two_frozen_members_need_an_acknowledgment_that_yes_does_not_imply(empty_cluster, folder):
-    shape = make_shape("default")
+    shape = make_shape_that_stays_ready(3)
     with deploy_any_size(empty_cluster, shape, folder):
         before = list_uids(empty_cluster, shape)
         break_members(empty_cluster, "freeze-member", "zk-0", "zk-1")
-        code = "silent-member:default/zk-0"
+        codes = ["silent-member:default/zk-0", "data-loss:default/zk-0"]  # The shape has no volumes.
 
         def read_refusal():
             refused = run_zktui(empty_cluster, shape, "restart", "zk-0", "--yes", "--timeout", "5s", "-o", "json")
             assert refused.code == EXIT_NO_GO, refused
-            return refused.json().get("unacknowledged") == [code]
+            return refused.json().get("unacknowledged") == codes
 
-        wait_for("the refusal to name the code", read_refusal)
+        wait_for("the refusal to name the codes", read_refusal)
         assert list_uids(empty_cluster, shape) == before
 
-        restarted = run_zktui(empty_cluster, shape, "restart", "zk-0", "--yes", "--acknowledge", code)
+        acknowledgments = [f"--acknowledge={code}" for code in codes]
+        restarted = run_zktui(empty_cluster, shape, "restart", "zk-0", "--yes", *acknowledgments)
         assert restarted.code == 0, restarted
         wait_for_serving(empty_cluster, shape, 2)
         assert list_replaced(before, list_uids(empty_cluster, shape)) == ["zk-0"]
 
 
 def test_frozen_single_server_is_restarted_once_the_outage_is_accepted(empty_cluster, folder):
-    shape = make_shape("default", 1)
-    shape.objects[1]["spec"]["maxUnavailable"] = 1
+    shape = make_shape_that_stays_ready(1)
     with deploy_any_size(empty_cluster, shape, folder):
         break_members(empty_cluster, "freeze-member", "zk-0")
         refused = run_zktui(empty_cluster, shape, "restart", "zk-0", "--yes")
         assert refused.code == EXIT_NO_GO, refused
         assert "--accept-outage" in refused.err
 
-        restarted = run_zktui(empty_cluster, shape, "restart", "zk-0", "--yes", "--accept-outage")
+        accepted = ("restart", "zk-0", "--yes", "--accept-outage")
+        refused = run_zktui(empty_cluster, shape, *accepted)
+        assert refused.code == EXIT_NO_GO, "the checks for data always apply"
+
+        restarted = run_zktui(empty_cluster, shape, *accepted, "--acknowledge", "data-loss:default/zk-0")
         assert restarted.code == 0, restarted
         wait_for_serving(empty_cluster, shape, 1)
 

@@ -125,7 +125,8 @@ class OperationPreview(Struct, frozen=True):
         if not self.can_start:
             return Paragraph(Styled(f"Blocked: {format_count(count, 'problem')}.", TextStyle.BAD), FAILED)
         if count:
-            return Paragraph(Styled(f"Needs an override: {format_count(count, 'problem')}.", WARNING.style), WARNING)
+            consent = "an override" if self.obstacles else "an acknowledgment"
+            return Paragraph(Styled(f"Needs {consent}: {format_count(count, 'problem')}.", WARNING.style), WARNING)
         if self.waiting_checks:
             text = f"Can start, but will wait for {format_count(self.waiting_checks, 'check')} to pass."
             return Paragraph(Styled(text, TextStyle.WARNING), WAITING)

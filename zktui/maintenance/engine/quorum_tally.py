@@ -34,9 +34,11 @@ class QuorumTally:
         return 1 if self._epoch == 0 else epoch - self._epoch
 
 
-def describe_quorum_loss(seconds_without_quorum: float, seconds_unknown: float) -> str:
-    if seconds_without_quorum:
+def describe_quorum_loss(seconds_without_quorum: float, seconds_unknown: float, elections: int) -> str:
+    if seconds_without_quorum and elections:
         text = f"about {format_duration(seconds_without_quorum)}, including elections"
+    elif seconds_without_quorum:
+        text = f"about {format_duration(seconds_without_quorum)}"
     else:
         text = "none seen"
     if seconds_unknown:

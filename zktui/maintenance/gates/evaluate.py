@@ -355,7 +355,12 @@ def evaluate_settled_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Po
         return gate
 
     moved_count = sum(1 for moved in request.moved if moved.ensemble_uid == request.ensemble.key.uid)
-    evidence = f"{format_count(moved_count, 'moved member')} in sync" if moved_count else "No member moved yet"
+    if moved_count:
+        evidence = f"{format_count(moved_count, 'moved member')} in sync"
+    elif request.is_restart:
+        evidence = "No member to wait for"
+    else:
+        evidence = "No member moved yet"
     return Gate(name, GateStatus.OK, evidence, snapshot.at)
 
 

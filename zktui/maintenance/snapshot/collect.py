@@ -175,17 +175,20 @@ async def _refresh_facts(
 
 
 def _find_delaying_members(snapshot: ClusterSnapshot, now: float) -> dict[str, MemberReport]:
-    """Return the reports of the members that did not respond, if the snapshot was slow and another member did.
+    """Return the reports of the members that did not respond, if they are what made the snapshot slow.
 
     A server that is still starting counts too while another one serves, because its first replies take seconds.
     """
-    if now - snapshot.at <= MAX_DELAY or not any(map(has_responded, snapshot.reports.values())):
+    reports = snapshot.reports.values()
+    is_any_responsive = any(map(has_responded, reports))
+    is_any_frozen = any(report.has_timed_out for report in reports)
+    if now - snapshot.at <= MAX_DELAY or not (is_any_responsive or is_any_frozen):
         return {}
 
     running: dict[str, Pod] = {}
     for pods in snapshot.pods.values():
         running.update((pod.uid, pod) for pod in pods.value or () if pod.phase == "Running")
-    any_serves = any(report.mode.is_serving for report in snapshot.reports.values())
+    any_serves = any(report.mode.is_serving for report in reports)
 
     def may_delay(pod: Pod, report: MemberReport) -> bool:
         return not has_responded(report) or (any_serves and report.mode is ServerMode.LOOKING and not pod.ready)

@@ -47,7 +47,9 @@ def _list_unreported_gates(review: RestartReview) -> list[Gate]:
     if review.obstacles:
         return []
     waiting = {gate.name: gate for gate in review.waiting_gates}
-    return [waiting.get(gate.name, gate) for gate in review.gates if gate.is_open or gate.name in waiting]
+    gates = (waiting.get(gate.name, gate) for gate in review.gates if gate.is_open or gate.name in waiting)
+    reported = tuple(finding.text for finding in review.findings)
+    return [gate for gate in gates if not gate.evidence.startswith(reported)]
 
 
 def _mark_acknowledged(finding: Finding, review: RestartReview) -> Finding:
@@ -75,6 +77,7 @@ def _iter_figures(result: RestartResult) -> Iterator[tuple[str, str]]:
     if result.elections and not (result.seconds_without_quorum or result.seconds_unknown):
         yield "Quorum loss", "only the election, which ended between two polls"
     else:
-        yield "Quorum loss", describe_quorum_loss(result.seconds_without_quorum, result.seconds_unknown)
+        loss = describe_quorum_loss(result.seconds_without_quorum, result.seconds_unknown, result.elections)
+        yield "Quorum loss", loss
     if result.sessions is not None:
         yield "Sessions expired", result.sessions.describe_expired(with_steps=False)

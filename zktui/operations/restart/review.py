@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from zktui.core.advice import command_hints
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
-from zktui.maintenance.gates.member_restart import needs_quorum
+from zktui.maintenance.gates.member_restart import format_silent_code, needs_quorum
 from zktui.maintenance.gates.restart_checks import RESTART_CODES, check_restart_facts
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
 from zktui.maintenance.model.options import Options
@@ -271,8 +271,12 @@ def _is_quorum_blocked(gates: Sequence[Gate]) -> bool:
 
 
 def _may_be_misread(review: RestartReview) -> bool:
-    """Return whether a late reply or a slow read could be what closes a gate."""
-    return review.member is not None and (bool(review.obstacles) or review.has_open_wait)
+    """Return whether a late reply, a slow read or an election could be what closes a gate."""
+    if review.member is None:
+        return False
+    silent_code = format_silent_code(review.member.pod)
+    lacks_quorum = any(stop.code == silent_code for stop in review.unacknowledged)
+    return bool(review.obstacles) or review.has_open_wait or lacks_quorum
 
 
 def _build_stop(gate: Gate, code: str) -> Finding:

@@ -49,7 +49,7 @@ class MemberRestart:
 
         self._sessions = SessionCounter(clients.members, clients.clock, clients.logs, review.ensemble)
         self._tally = QuorumTally()
-        self._leader = ""
+        self._leader: str | None = None
         self._evicted_at = 0.0
 
     async def run(self) -> RestartResult:
@@ -85,10 +85,11 @@ class MemberRestart:
         self._sessions.update(self._monitor.snapshot, stopped=())
         self._sessions.count(ExpiryStep.START, "")
 
-        quorum = self._evaluate_quorum()
-        self._leader = quorum.leader
+        # The quorum names no leader without the voter list, which is not read for a member that is down.
+        leader = self._monitor.snapshot.find_leader(self._monitor.ensemble)
+        self._leader = leader.pod.name if leader is not None else None
         self._tally = QuorumTally()
-        self._tally.record(quorum, self._clock.now())
+        self._tally.record(self._evaluate_quorum(), self._clock.now())
 
     async def _observe_after_eviction(self) -> None:
         now = self._clock.now()
@@ -99,7 +100,7 @@ class MemberRestart:
 
         quorum = self._evaluate_quorum()
         self._tally.record(quorum, now)
-        if quorum.leader and quorum.leader != self._leader:
+        if quorum.voters > 1 and quorum.leader and quorum.leader != self._leader:
             change = f"Leader changed: {self._leader} →" if self._leader else "Leader elected:"
             self._emit(f"{change} {quorum.leader}")
             self._leader = quorum.leader

@@ -321,7 +321,8 @@ def _iter_statistics(result: RolloutResult) -> Iterator[tuple[str, str]]:
         yield "Ephemeral znodes", sessions.describe_ephemerals()
 
     if takeover is not None:
-        yield "Quorum loss", describe_quorum_loss(takeover.seconds_without_quorum, takeover.seconds_unknown)
+        loss = describe_quorum_loss(takeover.seconds_without_quorum, takeover.seconds_unknown, result.elections)
+        yield "Quorum loss", loss
         yield "Last seen", takeover.quorum
         if result.manager:
             yield "Managed by", result.manager

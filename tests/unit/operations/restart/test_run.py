@@ -26,6 +26,18 @@ async def test_follower_is_evicted_once_and_rejoins(tmp_path):
     assert harness.world.leases["default"].holder == ""
 
 
+async def test_leader_that_stays_is_not_announced_when_a_member_that_is_down_restarts(tmp_path):
+    harness = RestartHarness(tmp_path, ordered=False)
+    follower, _ = harness.followers
+    harness.world.crash(follower, math.inf)
+    await harness.let_pass(30)
+    result = await harness.restart(follower.name)
+
+    assert result.status is RestartStatus.DONE
+    assert result.elections == 0
+    assert not [event for event in harness.events if event.text.startswith("Leader")]
+
+
 async def test_restart_of_the_leader_reports_its_cost(tmp_path):
     harness = RestartHarness(tmp_path)
     old_leader = harness.leader.name

@@ -16,6 +16,7 @@ from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces import Dialer, DialError
 from zktui.core.interfaces.zookeeper import REFUSED_MESSAGE, AckingSocket, PortFailure, TunnelLostError
 from zktui.core.kube.objects import PodKey
+from zktui.util.text import format_size
 
 MAX_REPLY_BYTES = 4 * 1024 * 1024
 """A reply to `mntr` is 17 to 19 kB. A reply above this limit does not come from ZooKeeper."""
@@ -209,7 +210,7 @@ def _read_reply(
         chunks.append(chunk)
         size += len(chunk)
         if size > MAX_REPLY_BYTES:
-            raise NoReplyError(f"not a ZooKeeper server: the response to {word} is too large")
+            raise NoReplyError(f"the response to {word} exceeds the limit of {format_size(MAX_REPLY_BYTES)}")
         if is_enough is not None and is_enough(lines := _decode_complete_lines(chunks)):
             return lines, False
 

@@ -378,7 +378,7 @@ def test_endless_and_empty_replies_raise_no_reply_error(make_server: ServerFacto
             sock.sendall(b"x" * 65536)
 
     dialer = LoopbackDialer({"zk-0": make_server(flood).address, "zk-1": make_server(lambda word, sock: None).address})
-    with pytest.raises(NoReplyError, match="too large"):
+    with pytest.raises(NoReplyError, match="exceeds the limit"):
         send_word(dialer, make_pod("zk-0").key, 2181, "srvr", 10)
     with pytest.raises(NoReplyError, match="closed"):
         send_word(dialer, make_pod("zk-1").key, 2181, "srvr", 5)
