@@ -14,6 +14,7 @@ from zktui.core.interfaces import (
     Clock,
     ClusterContext,
     DynamicClient,
+    EventRecorder,
     KubeClient,
     LogSource,
     MemberClient,
@@ -66,6 +67,8 @@ class Session:
     """Runs commands in pods. None if there is no API server."""
     ports: PortInspector | None = None
     """None if there are no servers to connect to."""
+    event_recorder: EventRecorder | None = None
+    """None if there is no API server."""
 
     @cached_property
     def maintenance(self) -> MaintenanceService:
@@ -118,6 +121,7 @@ class Session:
             identity=self.maintenance.holder,
             logs=self.logs,
             executor=self.executor,
+            event_recorder=self.event_recorder,
         )
         settings = self.settings
         return RestartService(

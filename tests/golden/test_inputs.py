@@ -23,7 +23,9 @@ from zktui.clients.kube.kubeconfig.schema import _Config
 from zktui.clients.zookeeper.membership.data_dirs import _AdminConfiguration
 from zktui.config.loader import read_config
 from zktui.demo.__main__ import build_parser as build_demo_parser
+from zktui.maintenance.gates import member_restart
 from zktui.maintenance.model import options as run_options
+from zktui.maintenance.model import plan
 from zktui.maintenance.model.plan import Finding
 from zktui.operations.checks.model import Chapter
 from zktui.tui.ensemble.members import EnsemblePane
@@ -107,7 +109,8 @@ def list_finding_codes(call, constants):
 def test_literals():
     """No small sample shows all of these names, so they are collected from the source."""
     strings = set()
-    lines = {f"finding code: {code}" for name, code in vars(run_options).items() if name.endswith("_CODE")}
+    names = vars(run_options) | vars(plan) | vars(member_restart)
+    lines = {f"finding code: {code}" for name, code in names.items() if name.endswith("_CODE")}
     for file in Path(zktui.__file__).parent.rglob("*.py"):
         module = ast.parse(file.read_bytes())
         constants = read_constants(module)

@@ -55,6 +55,8 @@ def test_restart_of_the_leader_causes_one_election_and_no_outage(empty_cluster, 
         assert restarted.code == 0, restarted
         result = restarted.json()
         assert result["replacement"] in list_uids(empty_cluster, shape)
+        reasons = run_kubectl(empty_cluster, "-n", shape.name, "get", "events", "-o", "jsonpath={.items[*].reason}")
+        assert {"ZktuiEvicted", "ZktuiVerified"} <= set(reasons.split())
 
     stats = monitoring.stats
     (evicted,) = stats.evictions

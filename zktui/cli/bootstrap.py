@@ -403,6 +403,7 @@ async def open_session(
         make_inspector=build_inspector,
         objects=connection.objects,
         executor=connection.executor,
+        event_recorder=connection.event_recorder,
         make_drills=build_drills,
         make_znode_connector=build_connector,
         make_probe=build_probe,

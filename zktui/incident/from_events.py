@@ -11,6 +11,7 @@ from zktui.core.kube.unstructured import Unstructured
 from zktui.incident.episodes import EPISODE_GAP
 from zktui.incident.lifecycles import Lifecycles
 from zktui.incident.model import EventSource, IncidentEvent
+from zktui.maintenance.model.run import JournalKind
 from zktui.util.structs import replace
 from zktui.util.text import format_age
 
@@ -30,6 +31,8 @@ _REASON_DESCRIPTIONS = {
 }
 _SELF_EXPLANATORY_REASONS = frozenset({"Killing", "Started", "Unhealthy", "BackOff", "NodeNotReady", "Rebooted"})
 """The reasons whose messages say everything, such as "Readiness probe failed"."""
+_RESTART_STEPS = {"ZktuiEvicted": JournalKind.EVICT, "ZktuiVerified": JournalKind.REJOINED}
+"""The Events that `zktui restart` writes on a pod, and the steps of a maintenance that they correspond to."""
 _DISTINCT_REASONS = ("Started", "Killing", "Starting", "Rebooted")
 """Each occurrence of these is an event of its own, however soon it follows the one before."""
 MAX_REPEAT_INTERVAL = 30.0
@@ -112,6 +115,8 @@ def _convert_occurrence(event: ObservedEvent, time: float, lifecycles: Lifecycle
     )
     if event.object_kind != "Pod":
         return replace(converted, member="", node=event.object_name, text=f"{event.object_name}: {text}")
+    if event.reason in _RESTART_STEPS:
+        return replace(converted, kind=_RESTART_STEPS[event.reason], text=message)
     if event.reason == "Scheduled" and (match := _SCHEDULED_PATTERN.fullmatch(message)):
         return replace(converted, node=match[1], text=f"Scheduled on {match[1]}")
     return converted

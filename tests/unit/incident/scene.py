@@ -55,7 +55,7 @@ class Scene:
             "involvedObject": {"kind": "Pod", "name": f"zk-{member}", "uid": f"uid-zk-{member}"},
             "reason": reason,
             "message": message,
-            "type": "Normal" if reason in ("Scheduled", "Started", "Killing") else "Warning",
+            "type": "Normal" if reason in ("Scheduled", "Started", "Killing", "ZktuiEvicted") else "Warning",
             "count": len(seconds),
             "firstTimestamp": format_log_stamp(BASE_TIME + seconds[0]),
             "lastTimestamp": format_log_stamp(BASE_TIME + seconds[-1]),

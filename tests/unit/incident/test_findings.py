@@ -70,6 +70,16 @@ async def test_clean_drain_is_named_and_blames_nothing(scene, second):
     assert steps == [("evict", "zk-1"), ("note", "zk-2"), ("gone", "zk-1"), ("rejoined", "zk-1")]
 
 
+async def test_restart_of_the_leader_is_planned_by_its_event(scene):
+    scene.start()
+    scene.report(1, "Killing", 720)
+    scene.elect(720, 1, leader=2, follower=0)
+    assert (await scene.summarize()).startswith("Quorum was lost")
+
+    scene.report(1, "ZktuiEvicted", 720, message="Evicted for a restart by ann@laptop/1")
+    assert await scene.summarize() == "Planned maintenance of zk-1, with 1 leader election. No incident found."
+
+
 async def test_long_election_is_an_incident_even_in_a_maintenance(scene):
     scene.start()
     scene.drain_leader(720, election_seconds=45)

@@ -67,7 +67,7 @@ def _member_to_json(member: PlannedMember) -> JsonObject:
         "connections": member.connections,
         "watches": member.watches,
         "ephemerals": member.ephemerals,
-        "gates": [_gate_to_json(gate) for gate in member.gates],
+        "gates": [gate_to_json(gate) for gate in member.gates],
         "findings": [finding_to_json(finding) for finding in member.findings],
     }
 
@@ -87,7 +87,7 @@ def _step_to_json(step: PlanStep) -> JsonObject:
     }
 
 
-def _gate_to_json(gate: Gate) -> JsonObject:
+def gate_to_json(gate: Gate) -> JsonObject:
     return {
         "name": gate.name.value,
         "standing": gate.status.value,

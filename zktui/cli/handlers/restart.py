@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json, warn
-from zktui.cli.handlers.plan_json import finding_to_json
+from zktui.cli.handlers.plan_json import finding_to_json, gate_to_json
 from zktui.cli.handlers.rollout_common import (
     ChangeOptions,
     build_json_object,
@@ -111,9 +111,7 @@ def _build_plan_fields(review: RestartReview) -> dict[str, JsonValue]:
         ],
         "unacknowledged": [stop.code for stop in review.unacknowledged],
         "findings": [finding_to_json(finding) for finding in review.findings],
-        "checks": [
-            {"name": gate.name.value, "status": gate.status.value, "evidence": gate.evidence} for gate in review.gates
-        ],
+        "gates": [gate_to_json(gate) for gate in review.gates],
     }
 
 

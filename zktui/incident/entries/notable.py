@@ -13,6 +13,7 @@ from zktui.incident.findings import list_journal_elections
 from zktui.incident.from_events import PULL_WARNING_REASON
 from zktui.incident.lifecycles import STOP_SECONDS
 from zktui.incident.model import ROLE_KINDS, SYNC_KINDS, EventKind, IncidentEvent
+from zktui.maintenance.model.run import JournalKind
 from zktui.util.structs import replace
 
 MAX_REPETITIONS = 3
@@ -42,7 +43,7 @@ def iter_notable(events: Sequence[IncidentEvent], timeline: Sequence[IncidentEve
 
 
 def _is_notable(event: IncidentEvent, timeline: Sequence[IncidentEvent]) -> bool:
-    if event.is_problem or event.step is not None or event.kind is EventKind.LEADS:
+    if event.is_problem or event.step is not None or event.kind in (EventKind.LEADS, JournalKind.EVICT):
         return True
     if event.is_planned or event.kind in _MINOR_KINDS:
         return False

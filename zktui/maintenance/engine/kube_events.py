@@ -10,6 +10,8 @@ from zktui.maintenance.state.run_state import MachineState, find_node
 
 REASON_CORDONED = "ZktuiCordoned"
 REASON_DRAINED = "ZktuiDrained"
+REASON_EVICTED = "ZktuiEvicted"
+"""Written on the pod of a member that `zktui restart` has evicted."""
 REASON_UNCORDONED = "ZktuiUncordoned"
 REASON_VERIFIED = "ZktuiVerified"
 REASON_STOPPED = "ZktuiStopped"

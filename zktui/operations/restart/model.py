@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
+from zktui.core.interfaces import Clock, DynamicClient, EventRecorder, KubeClient, LogSource, MemberClient, PodExecutor
 from zktui.core.zookeeper.types import Ensemble, Member, ServerMode
 from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.plan import Finding, Gate
@@ -28,6 +28,7 @@ class RestartClients(Struct, frozen=True):
     """The holder's name in the Lease, such as `ann@laptop/1`."""
     logs: LogSource | None = None
     executor: PodExecutor | None = None
+    event_recorder: EventRecorder | None = None
     lease_observations: LeaseObservations = {}
     """Earlier observations of other holders' Leases."""
 

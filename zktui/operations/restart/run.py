@@ -12,6 +12,7 @@ from zktui.maintenance.model.client_sessions import ExpiryStep
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock
+from zktui.operations.restart.events import RestartEvents
 from zktui.operations.restart.evict import GatedEviction
 from zktui.operations.restart.model import (
     EvictionState,
@@ -48,6 +49,7 @@ class MemberRestart:
         self._rejoin = RejoinWait(clients, review.request, self._monitor, self._pod, controls, self._emit)
 
         self._sessions = SessionCounter(clients.members, clients.clock, clients.logs, review.ensemble)
+        self._events = RestartEvents(clients.event_recorder, clients.identity)
         self._tally = QuorumTally()
         self._leader: str | None = None
         self._evicted_at = 0.0
@@ -62,6 +64,7 @@ class MemberRestart:
             await self._sessions.close()
             for lock in self._locks:
                 await lock.release()
+            await self._events.flush()
 
     async def _restart(self) -> RestartResult:
         try:
@@ -72,11 +75,14 @@ class MemberRestart:
 
             await self._eviction.evict(self._observe_before_eviction)
             self._evicted_at = self._clock.now()
+            self._events.record_eviction(self._pod)
             async with self._monitor.reporting_causes(self._emit):
                 message = await self._rejoin.wait(self._observe_after_eviction)
         except RestartEndedError as ended:
             return self._add_figures(self._describe_ending(ended))
 
+        if (successor := self._rejoin.successor) is not None:
+            self._events.record_rejoin(successor.pod)
         await self._sessions.read_now()
         return self._add_figures(RestartResult(RestartStatus.DONE, message, EvictionState.EVICTED))
 
