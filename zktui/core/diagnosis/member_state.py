@@ -151,7 +151,7 @@ def describe_remedy(down: DownMember, facts: Facts) -> str:
             node = "a node" if len(cordoned) > 1 else cordoned[0]
             return f"uncordon {node} if its maintenance is finished."
         case DownState.UNRESPONSIVE:
-            return f"check the log and the network of {name}. If it is hung, restart only that member."
+            return f"check the log and the network of {name}. If it is hung, restart only that member (R in the UI)."
         case DownState.CRASHED:
             return f"read the last log of {name} for the error."
         case DownState.NODE_DOWN if down.pod is not None:
