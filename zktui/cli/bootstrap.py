@@ -26,6 +26,7 @@ from zktui.core.interfaces.deltas import SourceFailure, SourceKind
 from zktui.readers.store import Store
 from zktui.session import Session
 from zktui.util import debug_log, gc_tuning, structs, terminal
+from zktui.util.bounded_read import read_regular_file
 from zktui.util.concurrency import cancel_leftover_tasks, report_handled_error, spawn_task
 from zktui.util.crash_report import CrashReporter
 from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, UsageError, ZktuiError
@@ -484,7 +485,7 @@ class _SourceFeeds:
 
 def _read_value(path: Path) -> str:
     try:
-        return path.read_text(errors="replace").strip()
+        return read_regular_file(path).decode(errors="replace").strip()
     except OSError:
         return ""
 

@@ -21,6 +21,7 @@ from textual_serve.server import Server
 from zktui.cli.handlers.console import handle_interrupts
 from zktui.util import terminal
 from zktui.util.errors import EXIT_OK, UsageError
+from zktui.util.pem_files import load_certificate
 
 SECURITY_HEADERS = {
     # The library's page requests a font from a third party, which this policy blocks.
@@ -37,7 +38,7 @@ def build_tls_context(cert: str | None, key: str | None) -> ssl.SSLContext | Non
         return None
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     try:
-        context.load_cert_chain(cert, key)
+        load_certificate(context, cert, key or "")
     except OSError as error:
         raise UsageError(f"Cannot load the certificate {cert} and its key: {error.strerror}.") from None
     return context

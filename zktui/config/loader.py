@@ -23,6 +23,7 @@ from zktui.config.guards import find_guard_key, infer_scope, infer_scope_from_te
 from zktui.config.settings import EVERY_CONTEXT, ContextSettings, ReadOnlyRule, ScreenSettings, UserConfig, is_absent
 from zktui.core.kube.overrides import OVERRIDE_KEYS, OverrideRule, parse_override
 from zktui.core.kube.unstructured import get_mapping
+from zktui.util.bounded_read import TooLargeError, read_file
 from zktui.util.redact import redact_secrets
 from zktui.util.text import format_path, sanitize
 
@@ -81,8 +82,9 @@ def read_config(path: Path) -> UserConfig:
     """Read the configuration file without raising. A file that cannot be read makes every context read-only."""
     name = format_path(path)
     try:
-        with path.open("rb") as file:
-            data = file.read(MAX_CONFIG_BYTES + 1)
+        data = read_file(path, MAX_CONFIG_BYTES)
+    except TooLargeError as error:
+        return _reject_file(name, str(error.strerror), "shorten the file")
     except OSError as error:
         if is_absent(path):
             return UserConfig()
@@ -90,8 +92,6 @@ def read_config(path: Path) -> UserConfig:
             return _reject_file(name, "a symbolic link in its path is broken", "repair or remove the link")
         remedy = "make it a readable file, or set XDG_CONFIG_HOME to another directory,"
         return _reject_file(name, error.strerror or str(error), remedy)
-    if len(data) > MAX_CONFIG_BYTES:
-        return _reject_file(name, "it is larger than 64 KiB", "shorten the file")
 
     try:
         text = data.decode().removeprefix("\ufeff")

@@ -16,8 +16,10 @@ from typing import Any
 
 import yaml
 
+from zktui.demo.kubeconfig_file import MAX_DEMO_KUBECONFIG_BYTES
 from zktui.demo.name_schemes import DEMO_NAME
 from zktui.demo.storage.unstructured import JsonObject
+from zktui.util.bounded_read import read_file
 
 CONTROL_PATH = "/rehearsal"
 """The URL path of the fault injection API. Kubernetes does not use it."""
@@ -35,7 +37,7 @@ def call_fault_api(kubeconfig: Path, body: JsonObject | None = None) -> JsonObje
     the demo's name or a proxy is configured. Raise `FaultApiError` on failure.
     """
     try:
-        config: Any = yaml.safe_load(kubeconfig.read_text())
+        config: Any = yaml.safe_load(read_file(kubeconfig, MAX_DEMO_KUBECONFIG_BYTES))
         cluster = next(entry["cluster"] for entry in config["clusters"] if entry["name"] == DEMO_NAME)
         token = next(entry["user"]["token"] for entry in config["users"] if entry["name"] == DEMO_NAME)
         context = ssl.create_default_context(cadata=base64.b64decode(cluster["certificate-authority-data"]).decode())

@@ -11,7 +11,10 @@ import yaml
 from zktui.demo.name_schemes import CONTEXT_NAMES
 from zktui.demo.state_dir import NotWritableError
 from zktui.demo.storage.unstructured import JsonObject
+from zktui.util.bounded_read import read_regular_file
 
+MAX_DEMO_KUBECONFIG_BYTES = 1 << 20
+"""The demo's own kubeconfig has a few KiB. Its YAML parser is too slow for zktui's limit on kubeconfigs."""
 PATH_HINT = "Choose another file with --write-kubeconfig"
 
 
@@ -23,7 +26,7 @@ def write(path: Path, kubeconfig: JsonObject) -> str:
     temp_path = path.parent / f".{path.name}.new"
     text = yaml.safe_dump(kubeconfig, sort_keys=False)
     try:
-        if path.exists() and not _can_overwrite(path.read_text()):
+        if path.exists() and not _can_overwrite(_read(path)):
             raise NotWritableError(
                 f"{path} exists and is not a demo kubeconfig, so it was not overwritten. {PATH_HINT}"
             )
@@ -43,8 +46,12 @@ def write(path: Path, kubeconfig: JsonObject) -> str:
 def remove(path: Path, text: str) -> None:
     """Remove the kubeconfig if it still holds `text`, because it points to a cluster that has stopped."""
     with contextlib.suppress(OSError, UnicodeDecodeError):
-        if path.read_text() == text:
+        if _read(path) == text:
             path.unlink()
+
+
+def _read(path: Path) -> str:
+    return read_regular_file(path, MAX_DEMO_KUBECONFIG_BYTES).decode()
 
 
 def _can_overwrite(text: str) -> bool:

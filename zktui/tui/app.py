@@ -48,6 +48,7 @@ from zktui.tui.widgets.ordered_keys import build_key_event
 from zktui.tui.widgets.pane import FULL_FRAME_HEIGHT
 from zktui.tui.widgets.question import QuestionScreen
 from zktui.tui.widgets.suspension import SuspendableApp
+from zktui.util.bounded_read import read_regular_file
 from zktui.util.debug_log import log_notification
 from zktui.util.errors import UsageError
 from zktui.util.short_names import ShortNames
@@ -481,7 +482,7 @@ def resolve_initial_theme(session: Session, available: Collection[str]) -> str:
         raise UsageError(f"Unknown theme {preferred}.", f"Choose one of: {', '.join(sorted(available))}.")
 
     with suppress(OSError, ValueError):
-        chosen, configured_then = (session.settings.state_dir / THEME_FILE).read_text("utf-8").split("\n")
+        chosen, configured_then = read_regular_file(session.settings.state_dir / THEME_FILE).decode().split("\n")
         if not preferred and configured_then == configured:
             preferred = chosen
     return next(name for name in (preferred, configured, DARK_THEME.name) if name and name in available)

@@ -26,13 +26,14 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
+    from zktui.util.bounded_read import read_regular_file
     from zktui.util.crash_report import format_versions
 
     files = sorted(settings.state_dir.glob("fault-*.txt"))[-args.last :]
     terminal.write_stdout(format_versions() + ("" if files else "\nNo crashes recorded.\n"))
     for file in files:
         try:
-            lines = list(summarize_crash(file.read_text("utf-8", "replace")))
+            lines = list(summarize_crash(read_regular_file(file).decode("utf-8", "replace")))
         except OSError as error:
             lines = [f"cannot read this report: {error.strerror}"]
         terminal.write_stdout("\n".join(("", file.name, *lines, "")))

@@ -17,7 +17,7 @@ from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeRun, RunStatus
 from zktui.maintenance.resume.restore import may_be_cordoned_by_run
-from zktui.maintenance.state.journal import from_json, group_journals, has_live_writer
+from zktui.maintenance.state.journal import JournalError, from_json, group_journals, has_live_writer, iter_journal_lines
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, find_context, to_connection_flags
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
 
@@ -134,11 +134,17 @@ def _load_run(run_id: str, paths: Sequence[Path]) -> JournaledRun | None:
 
 
 def _read_lines(path: Path) -> list[bytes]:
-    """Return the file's complete lines, without any partial line after the last newline."""
-    try:
-        return path.read_bytes().split(b"\n")[:-1] if path.is_file() else []
-    except OSError:
-        return []
+    """Return the lines that may hold a state or the context, and the last line, as far as the file can be read."""
+    keys = (b'"state"', f'"{CONTEXT_KEY}"'.encode())
+    lines: list[bytes] = []
+    last_line = None
+    with contextlib.suppress(JournalError):
+        for line in iter_journal_lines(path):
+            last_line = line
+            if any(key in line for key in keys):
+                lines.append(line)
+                last_line = None
+    return lines if last_line is None else [*lines, last_line]
 
 
 def _parse_event(line: bytes) -> JournalEvent | None:

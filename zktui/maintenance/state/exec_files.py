@@ -14,6 +14,7 @@ import re
 from pathlib import Path
 
 from zktui.maintenance.model.options import ExecCommand
+from zktui.util.bounded_read import read_regular_file
 
 MAX_NAME_LENGTH = 100
 """A node name can have 253 characters, and a whole file name only 255."""
@@ -69,7 +70,7 @@ def load_command(folder: Path, run_id: str) -> ExecCommand:
     try:
         # In a shared state folder, another user's file must not become a command of this user.
         is_own = path.is_file() and path.stat().st_uid == os.getuid()
-        return ExecCommand(os.fsdecode(path.read_bytes()) if is_own else "")
+        return ExecCommand(os.fsdecode(read_regular_file(path)) if is_own else "")
     except OSError:
         return ExecCommand()
 

@@ -11,6 +11,7 @@ import os
 from pathlib import Path
 
 from zktui.maintenance.state.exec_files import replace_private_file
+from zktui.util.bounded_read import open_regular_file
 from zktui.util.redact import redact_secrets
 from zktui.util.text import sanitize
 
@@ -61,7 +62,7 @@ class OutputReader:
     def _read_new_bytes(self) -> tuple[bytes, bool]:
         """Return the newest unread bytes, and whether older ones were skipped."""
         try:
-            with self._path.open("rb") as file:
+            with open_regular_file(self._path) as file:
                 file.seek(self._offset - len(self._overlap))
                 was_overwritten = file.read(len(self._overlap)) != self._overlap
                 first_unread = 0 if was_overwritten else self._offset
@@ -85,7 +86,7 @@ def _decode_line(line: bytes) -> str:
 def trim_output(path: Path, header: bytes) -> None:
     """Keep only the header and the last lines. Never raises."""
     with contextlib.suppress(OSError):
-        with path.open("rb") as file:
+        with open_regular_file(path) as file:
             has_header = file.read(len(header)) == header
             size = os.fstat(file.fileno()).st_size
             file.seek(max(len(header) if has_header else 0, size - MAX_KEPT_BYTES))

@@ -24,6 +24,7 @@ from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.state.exec_files import create_private_file, get_output_path, get_status_path
 from zktui.maintenance.state.exec_output import MAX_KEPT_BYTES, OutputReader, format_header, trim_output
 from zktui.maintenance.state.journal import has_live_writer
+from zktui.util.bounded_read import open_regular_file
 
 KILL_DELAY = 10.0
 """Seconds between SIGTERM and SIGKILL."""
@@ -110,7 +111,7 @@ def _is_locked(status_path: Path) -> bool:
 def _read_status(status_path: Path) -> tuple[bytes, dict[str, int]]:
     """Return the status file's header and its entries."""
     try:
-        with status_path.open("rb") as status:
+        with open_regular_file(status_path) as status:
             header = status.readline(MAX_KEPT_BYTES)
             text = status.read(MAX_STATUS_BYTES).decode("ascii", errors="replace")
     except OSError:

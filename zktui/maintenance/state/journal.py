@@ -19,8 +19,12 @@ from zktui.core.advice import command_hints
 from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
+from zktui.util.bounded_read import iter_lines, open_regular_file
 from zktui.util.structs import replace
 
+MAX_JOURNAL_LINE_BYTES = 64 << 20
+MAX_JOURNAL_LINES = 2_000_000
+"""A journal has no limit in bytes, because its copies of the run's state grow with the number of nodes."""
 _KINDS = {kind.value: kind for kind in JournalKind}
 JOURNAL_ERROR_HINT = (
     "zktui makes no changes without a journal. Free disk space, or set XDG_STATE_HOME to a writable directory."
@@ -113,7 +117,7 @@ def append_after_end(path: Path, event: JournalEvent) -> None:
     with path.open("r+b") as file:
         if _is_locked_elsewhere(file.fileno()):
             return
-        last_bytes = [line[-1:] for line in file]
+        last_bytes = [line[-1:] for line in iter_lines(file, MAX_JOURNAL_LINE_BYTES)]
         if last_bytes and last_bytes[-1] == b"\n":
             file.write(_encode_line(replace(event, seq=len(last_bytes) + 1)))
 
@@ -170,14 +174,8 @@ def read_journal(path: Path) -> tuple[JournalEvent, ...]:
 
     Raise `JournalError` if the file cannot be read, or if a complete line is not an event or is out of order.
     """
-    try:
-        raw = path.read_bytes()
-    except OSError as error:
-        raise JournalError(f"Cannot read the journal {path}: {error.strerror}.") from error
-
-    lines = raw.split(b"\n")[:-1]  # anything after the last newline is a partial line
     events: list[JournalEvent] = []
-    for number, line in enumerate(lines, 1):
+    for number, line in enumerate(iter_journal_lines(path), 1):
         try:
             event = from_json(_parse_object(line))
         except ValueError as error:
@@ -186,6 +184,19 @@ def read_journal(path: Path) -> tuple[JournalEvent, ...]:
             raise JournalError(f"The journal {path} is corrupted at line {number}: unexpected seq {event.seq}.")
         events.append(event)
     return tuple(events)
+
+
+def iter_journal_lines(path: Path) -> Iterator[bytes]:
+    """Yield the complete lines. Raise `JournalError` if the file cannot be read, or exceeds a limit."""
+    try:
+        with open_regular_file(path) as file:
+            for number, line in enumerate(iter_lines(file, MAX_JOURNAL_LINE_BYTES), 1):
+                if number > MAX_JOURNAL_LINES:
+                    raise JournalError(f"Cannot read the journal {path}: it has more than {MAX_JOURNAL_LINES:,} lines.")
+                if line.endswith(b"\n"):
+                    yield line
+    except OSError as error:
+        raise JournalError(f"Cannot read the journal {path}: {error.strerror}.") from error
 
 
 def _parse_object(line: bytes) -> Mapping[str, JsonValue]:
@@ -212,7 +223,7 @@ def _is_locked_elsewhere(fd: int) -> bool:
 def has_live_writer(path: Path) -> bool:
     """Return whether a running process may still write this journal. Return True if that cannot be determined."""
     try:
-        fd = os.open(path, os.O_RDONLY)
+        fd = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
     except OSError:
         return True
     try:

@@ -24,6 +24,7 @@ from zktui.core.kube.unstructured import Unstructured, dump_json, get_bool, get_
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
+from zktui.util.bounded_read import read_regular_file
 
 MANIFEST_FILE = "statefulset.json"
 INSTRUCTIONS_FILE = "BY-HAND.txt"
@@ -222,7 +223,7 @@ def _read_recovery(folder: Path) -> DrillRecovery | None:
 
 
 def _read_json_object(path: Path) -> Unstructured:
-    document: object = json.loads(path.read_text(encoding="utf-8"))
+    document: object = json.loads(read_regular_file(path).decode())
     if not isinstance(document, Mapping):
         raise ValueError("not an object")
     return cast("Unstructured", document)

@@ -33,6 +33,7 @@ from zktui.tui.tour.lessons import (
 )
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.pane import Pane
+from zktui.util.bounded_read import read_regular_file
 from zktui.util.errors import ZktuiError
 
 PROGRESS_FILE = "lesson"
@@ -66,7 +67,7 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         self._targets = {"follower": "POD", "follower_node": "NODE", "cordoned_node": "NODE"}
         """The names in the kubectl command. They follow the cluster until the step's action is applied."""
         with suppress(OSError, ValueError):
-            self._lesson_index = int((session.settings.state_dir / PROGRESS_FILE).read_text("ascii")) % len(LESSONS)
+            self._lesson_index = int(read_regular_file(session.settings.state_dir / PROGRESS_FILE)) % len(LESSONS)
 
     def on_mount(self) -> None:
         self._paint()

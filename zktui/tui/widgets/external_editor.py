@@ -13,7 +13,10 @@ from textual.app import App
 
 from zktui.config.settings import is_served
 from zktui.tui.widgets.external_program import run_in_terminal
+from zktui.util.bounded_read import read_regular_file
 
+MAX_EDITED_BYTES = 64 << 20
+"""Above the limit for a value, because the text may be decompressed or indented."""
 _MAX_BUILTIN_LINES = 10_000
 _MAX_BUILTIN_CHARS = 500_000
 
@@ -53,5 +56,12 @@ async def edit_text(app: App[object], text: str, name: str) -> str:
         file = Path(folder) / (name.lstrip(".")[-100:] or "value")
         await asyncio.to_thread(file.write_text, text, "utf-8", "surrogateescape", newline="")
         ending = await run_in_terminal(app, [*get_editor_command(), str(file)])
-        data = await asyncio.to_thread(file.read_bytes)
-    return text if ending.code else data.decode("utf-8", "surrogateescape")
+        if ending.code:
+            return text
+        try:
+            data = await asyncio.to_thread(read_regular_file, file, MAX_EDITED_BYTES)
+        except OSError as error:
+            message = f"Cannot read the edited file: {error.strerror}. The edit was discarded."
+            app.notify(message, severity="warning", markup=False)
+            return text
+    return data.decode("utf-8", "surrogateescape")

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from zktui.core.kube.unstructured import Unstructured, get_strings, parse_object
+from zktui.util.bounded_read import read_regular_file
 
 BOOKMARKS_FILE = "bookmarks.json"
 MAX_HISTORY = 100
@@ -67,7 +68,7 @@ class NavigationHistory:
 
     def _read(self) -> Unstructured:
         try:
-            return parse_object(self._file.read_text("utf-8"))
+            return parse_object(read_regular_file(self._file).decode())
         except (OSError, ValueError):
             return {}
 

@@ -11,13 +11,14 @@ import itertools
 import json
 import os
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from zktui.core.interfaces.znodes import AclEntry
+from zktui.util.bounded_read import TooLargeError, iter_lines, open_regular_file
 from zktui.znodes.acl import format_entry
 from zktui.znodes.edit.actions import ChangeKind, SkippedZnode
 from zktui.znodes.errors import StorageError
@@ -26,6 +27,8 @@ from zktui.znodes.transfer.export_format import ZnodeRecord, decode_record, enco
 BACKUP_FORMAT = "zktui/znode-changes/v1"
 UNDO_PREFIX = "undo "
 _BACKUP_DIRECTORY = "znodes"
+MAX_BACKUP_LINE_BYTES = 256 << 20
+"""A line holds the previous value of a znode, which another client may have written."""
 _MAX_HEADER_BYTES = 8 << 20
 
 
@@ -170,7 +173,7 @@ def find_last_change(state_dir: Path, ensemble_id: str) -> Backup | None:
 
 def _read_header(file: Path) -> Backup | None:
     try:
-        with file.open("rb") as lines:
+        with open_regular_file(file) as lines:
             header: Any = json.loads(lines.readline(_MAX_HEADER_BYTES))
         if header["format"] != BACKUP_FORMAT:
             return None
@@ -189,10 +192,10 @@ def _read_header(file: Path) -> Backup | None:
 def read_entries(backup: Backup) -> Iterator[BackupEntry | SkippedZnode]:
     """Yield the changes that were or may have been made, in order, and a `SkippedZnode` for each damaged line.
 
-    Raises `OSError`.
+    Raises `OSError` or `StorageError`.
     """
     batch: list[BackupEntry] = []
-    with backup.file.open("rb") as lines:
+    with closing(_read_lines(backup)) as lines:
         next(lines, None)
         for number, line in enumerate(lines, 2):
             try:
@@ -209,6 +212,14 @@ def read_entries(backup: Backup) -> Iterator[BackupEntry | SkippedZnode]:
                 if line.endswith(b"\n") and line.strip():  # an unfinished last line was never acted on
                     yield SkippedZnode(f"line {number} of backup {backup.id}", "it is damaged")
     yield from batch
+
+
+def _read_lines(backup: Backup) -> Generator[bytes]:
+    try:
+        with open_regular_file(backup.file) as stream:
+            yield from iter_lines(stream, MAX_BACKUP_LINE_BYTES)
+    except TooLargeError as error:
+        raise StorageError(f"Cannot read the backup {backup.file}: {error.strerror}. Nothing was changed.") from None
 
 
 def _decode_entry(row: Any, line: int) -> BackupEntry:

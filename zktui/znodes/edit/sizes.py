@@ -6,6 +6,8 @@ from zktui.core.interfaces.znodes import CreateOp, SetDataOp, ZnodeOp
 
 MAX_REQUEST_BYTES = 1_048_575
 """Bytes that a server accepts in one request by default (`jute.maxbuffer`)."""
+MAX_VALUE_BYTES = 32 << 20
+"""The most that is read as a znode's value, for servers whose `jute.maxbuffer` is raised."""
 _HEADER_BYTES = 8
 _INT_BYTES = 4
 _LONG_BYTES = 8

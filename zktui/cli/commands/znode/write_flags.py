@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Callable, Sequence
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import YES_HELP, Parser, parse_duration, parse_non_negative_int
@@ -182,17 +181,27 @@ def _read_value(args: argparse.Namespace) -> bytes | None:
         return None
     if args.value is not None:
         return args.value.encode("utf-8", "surrogateescape")
-    if args.file and args.file != "-":
-        try:
-            return Path(args.file).read_bytes()
-        except OSError as error:
-            raise UsageError(f"Cannot read {args.file}: {error.strerror}.") from None
+    if args.file:
+        return _read_value_file(args.file)
 
-    if args.operation == "create" and not args.file:
+    if args.operation == "create":
         return None
-    if sys.stdin.isatty() and not args.file:
+    if sys.stdin.isatty():
         raise UsageError("No value was given.", "Use VALUE, --file FILE, --null or standard input.")
-    return sys.stdin.buffer.read()
+    return _read_value_file("-")
+
+
+def _read_value_file(file: str) -> bytes:
+    from zktui.util.bounded_read import TooLargeError, read_file, read_stream
+    from zktui.znodes.edit.sizes import MAX_VALUE_BYTES
+
+    try:
+        return read_stream(sys.stdin.buffer, MAX_VALUE_BYTES) if file == "-" else read_file(file, MAX_VALUE_BYTES)
+    except OSError as error:
+        name = "standard input" if file == "-" else file
+        is_too_large = isinstance(error, TooLargeError)
+        hint = "Use a smaller value: by default, ZooKeeper accepts 1 MiB." if is_too_large else "Check the path."
+        raise UsageError(f"Cannot read {name}: {error.strerror}. Nothing was changed.", hint) from None
 
 
 def _parse_create_mode(args: argparse.Namespace) -> CreateMode:

@@ -13,6 +13,7 @@ import sys
 from pathlib import Path
 
 from zktui.core.interfaces.znodes import PASSWORD_ENV_VAR, ClientCredentials, Login, TlsFiles
+from zktui.util.bounded_read import MAX_CREDENTIAL_BYTES, read_file
 from zktui.util.errors import UsageError
 
 KEY_PASSWORD_VARIABLE = "ZKTUI_KEY_PASSWORD"  # noqa: S105
@@ -51,7 +52,11 @@ def _read_key_password(file: str) -> str:
     """Return the key's password from the environment, or prompt for it if the key is encrypted."""
     if (password := os.environ.get(KEY_PASSWORD_VARIABLE)) is not None:
         return password
-    if b"ENCRYPTED" not in Path(file).read_bytes():
+    try:
+        key = read_file(file, MAX_CREDENTIAL_BYTES)
+    except OSError as error:
+        raise UsageError(f"Cannot read {file}: {error.strerror}. Nothing was changed.", "Check the path.") from None
+    if b"ENCRYPTED" not in key:
         return ""
     if not sys.stdin.isatty():
         raise UsageError(f"The key in {file} is encrypted.", f"Set {KEY_PASSWORD_VARIABLE}.")

@@ -5,11 +5,11 @@ from __future__ import annotations
 import base64
 import re
 import time
-from pathlib import Path
 
 from zktui.clients.kube.auth import exec_plugin
 from zktui.clients.kube.kubeconfig.loader import ResolvedContext
 from zktui.clients.kube.kubeconfig.schema import UserEntry
+from zktui.util.bounded_read import MAX_CREDENTIAL_BYTES, read_file
 from zktui.util.errors import CredentialsRejectedError
 from zktui.util.redact import register_secrets
 
@@ -99,7 +99,7 @@ class Credentials:
 
         last_token = self._token or self._user.token
         try:
-            token = Path(path).read_text(encoding="utf-8").strip()
+            token = read_file(path, MAX_CREDENTIAL_BYTES).decode().strip()
         except (OSError, ValueError) as error:
             if last_token:
                 return last_token

@@ -10,13 +10,14 @@ import base64
 import json
 import os
 import re
+import selectors
 import shutil
 import signal
 import subprocess
 import sys
+import time
 from contextlib import suppress
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any, cast
 
 import msgspec
@@ -24,6 +25,7 @@ import msgspec
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.kubeconfig.loader import ResolvedContext
 from zktui.clients.kube.kubeconfig.schema import ClusterEntry, ExecConfig
+from zktui.util.bounded_read import MAX_CREDENTIAL_BYTES, TooLargeError, read_file
 from zktui.util.errors import CredentialsRejectedError, UsageError
 from zktui.util.redact import redact_secrets, register_secrets
 from zktui.util.text import parse_timestamp, sanitize
@@ -35,6 +37,7 @@ STDERR_POLL_INTERVAL = 1.0
 _EXEC_EXTENSION = "client.authentication.k8s.io/exec"
 """The name of the kubeconfig cluster extension that is passed to exec plugins."""
 _LOGIN_HINT = "Log in again with your provider's CLI."
+_RUN_IT_HINT = "Run the plugin in a terminal to see why."
 _RFC3339_PATTERN = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[-+]\d\d:\d\d)")
 _CASE_INSENSITIVE_KEYS = {"kind": "kind", "apiversion": "apiVersion"}
 _ESCAPE_SEQUENCE_PATTERN = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)?)")
@@ -112,25 +115,53 @@ def _start_plugin(resolved: ResolvedContext, spec: ExecConfig, *, foreground: bo
 
 def _wait_for_plugin(process: subprocess.Popen[bytes], command: str, *, foreground: bool) -> tuple[bytes, str]:
     """Wait for the plugin, and return its stdout and its complete, sanitized stderr."""
+    output = bytearray()
+    stderr = bytearray()
     shown = 0
     waited = 0.0
     try:
         while True:
             exited = process.poll() is not None  # check first, so that its last output is read during the wait
-            try:
-                output, stderr = process.communicate(timeout=STDERR_POLL_INTERVAL)
-                return output, _decode_stderr(stderr)
-            except subprocess.TimeoutExpired as expired:
-                if exited:  # a child process still holds the pipes open
-                    return expired.output or b"", _decode_stderr(expired.stderr)
-                waited += STDERR_POLL_INTERVAL
-                if foreground:
-                    shown = _echo_stderr(expired.stderr or b"", shown)
-                elif waited >= BACKGROUND_TIMEOUT:
-                    reason = f"The credential plugin {command} timed out after {BACKGROUND_TIMEOUT:g}s."
-                    raise CredentialsRejectedError(reason, "Run the plugin in a terminal to see why.") from None
+            has_ended = _read_output(process, output, stderr)
+            if has_ended or exited:  # after its exit, a child process may still hold the pipes open
+                return bytes(output), _decode_stderr(bytes(stderr))
+
+            waited += STDERR_POLL_INTERVAL
+            if foreground:
+                shown = _echo_stderr(bytes(stderr), shown)
+            elif waited >= BACKGROUND_TIMEOUT:
+                reason = f"The credential plugin {command} timed out after {BACKGROUND_TIMEOUT:g}s."
+                raise CredentialsRejectedError(reason, _RUN_IT_HINT)
+    except TooLargeError as error:
+        reason = f"The credential plugin {command} was stopped: {error.strerror}."
+        raise CredentialsRejectedError(reason, _RUN_IT_HINT) from None
     finally:
         _stop_plugin(process, foreground=foreground)
+
+
+def _read_output(process: subprocess.Popen[bytes], output: bytearray, stderr: bytearray) -> bool:
+    """Extend the buffers for up to `STDERR_POLL_INTERVAL`, and return whether the plugin and its output have ended."""
+    deadline = time.monotonic() + STDERR_POLL_INTERVAL
+    with selectors.DefaultSelector() as selector:
+        for pipe, buffer in ((process.stdout, output), (process.stderr, stderr)):
+            if pipe is not None:
+                selector.register(pipe, selectors.EVENT_READ, buffer)
+
+        while selector.get_map():
+            remaining = deadline - time.monotonic()
+            if remaining <= 0:
+                return False
+            for key, _ in selector.select(remaining):
+                if chunk := os.read(key.fd, 65536):
+                    key.data.extend(chunk)
+                else:
+                    selector.unregister(key.fileobj)
+            if len(output) + len(stderr) > MAX_CREDENTIAL_BYTES:
+                raise TooLargeError(MAX_CREDENTIAL_BYTES, "its output")
+
+    with suppress(subprocess.TimeoutExpired):
+        process.wait(deadline - time.monotonic())
+    return process.returncode is not None
 
 
 def _stop_plugin(process: subprocess.Popen[bytes], *, foreground: bool) -> None:
@@ -144,8 +175,8 @@ def _stop_plugin(process: subprocess.Popen[bytes], *, foreground: bool) -> None:
         pass
 
 
-def _decode_stderr(stderr: bytes | None) -> str:
-    return _sanitize((stderr or b"").decode("utf-8", "replace"))
+def _decode_stderr(stderr: bytes) -> str:
+    return _sanitize(stderr.decode("utf-8", "replace"))
 
 
 def _echo_stderr(stderr: bytes, shown: int) -> int:
@@ -182,7 +213,7 @@ def _build_cluster_info(server: str, cluster: ClusterEntry) -> dict[str, Any]:
     authority = cluster.certificate_authority_data
     if not authority and cluster.certificate_authority:
         try:
-            authority = Path(cluster.certificate_authority).read_bytes()
+            authority = read_file(cluster.certificate_authority, MAX_CREDENTIAL_BYTES)
         except OSError as error:
             reason = f"Cannot read the CA file {cluster.certificate_authority}: {error.strerror}."
             raise CredentialsRejectedError(reason, "Check certificate-authority in the kubeconfig.") from error

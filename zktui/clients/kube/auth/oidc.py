@@ -20,6 +20,7 @@ from zktui.clients.kube.kubeconfig.loader import ResolvedContext
 from zktui.clients.kube.kubeconfig.schema import AuthProvider
 from zktui.clients.kube.net.hostname import is_valid_host
 from zktui.clients.kube.net.http1 import get_remaining_time
+from zktui.util.bounded_read import MAX_CREDENTIAL_BYTES, MAX_KUBECONFIG_BYTES, read_file
 from zktui.util.debug_log import kube_log, log_request
 from zktui.util.errors import CredentialsRejectedError, UsageError
 from zktui.util.redact import register_secrets
@@ -277,9 +278,10 @@ def _create_pool(config: Mapping[str, str], url: str, user_label: str) -> urllib
     try:
         authority = base64.b64decode(config.get("idp-certificate-authority-data", ""), validate=True)
         if not authority and (file := config.get("idp-certificate-authority")):
-            authority = Path(file).read_bytes()
-    except (OSError, ValueError):
-        reason = f"Cannot read the idp-certificate-authority of {user_label}."
+            authority = read_file(file, MAX_CREDENTIAL_BYTES)
+    except (OSError, ValueError) as error:
+        cause = error.strerror if isinstance(error, OSError) else "it is not valid"
+        reason = f"Cannot read the idp-certificate-authority of {user_label}: {cause}."
         raise UsageError(reason, "Fix the kubeconfig.") from None
 
     material = TlsMaterial(verify=True, ca_bundle=authority)
@@ -297,7 +299,7 @@ def _save_tokens(file: Path, user: str, new_tokens: Mapping[str, str]) -> None:
     file = file.resolve()
     with _lock_kubeconfig(file):
         try:
-            document = go_yaml.load(file.read_bytes())
+            document = go_yaml.load(read_file(file, MAX_KUBECONFIG_BYTES))
         except go_yaml.yaml.YAMLError:
             raise ValueError from None
         for entry in document["users"]:

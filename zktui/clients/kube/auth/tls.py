@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import os
 import ssl
-import tempfile
-from collections.abc import Generator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import NoReturn
 
 from zktui.clients.kube.auth.exec_plugin import PluginCredential
 from zktui.clients.kube.kubeconfig.loader import ResolvedContext
 from zktui.clients.kube.net import pem
 from zktui.clients.kube.net.tls_socket import IsolatedTlsSocket
+from zktui.util.bounded_read import MAX_CREDENTIAL_BYTES, read_file
 from zktui.util.errors import CredentialsRejectedError, UsageError
+from zktui.util.pem_files import as_temp_file
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,7 +97,7 @@ def _load_ca_bundle(context: ssl.SSLContext, ca_bundle: bytes, cluster_label: st
 def _load_client_certificate(context: ssl.SSLContext, material: TlsMaterial, user_label: str) -> None:
     chain = b"".join(pem.extract_certificates(material.certificate))
     try:
-        with _as_temp_file(chain) as certificate, _as_temp_file(pem.extract_private_key(material.key)) as key:
+        with as_temp_file(chain) as certificate, as_temp_file(pem.extract_private_key(material.key)) as key:
             # Without a password callback, OpenSSL would prompt on the terminal.
             context.load_cert_chain(certificate, key, password=_refuse_password)
     except (ssl.SSLError, ValueError) as error:
@@ -107,33 +105,6 @@ def _load_client_certificate(context: ssl.SSLContext, material: TlsMaterial, use
         reason = _SSL_ERROR_REASONS.get(code, "invalid PEM data, or the key is encrypted")
         message = f"Cannot load the client certificate and key of {user_label}: {reason}."
         raise UsageError(message, _LOGIN_HINT) from None
-
-
-@contextmanager
-def _as_temp_file(content: bytes) -> Generator[str]:
-    """Yield the path of a file with this content, because OpenSSL only reads files.
-
-    The file is in memory where that is supported. Otherwise it is a temporary file that is deleted right after use.
-    """
-    if hasattr(os, "memfd_create") and Path("/proc/self/fd").is_dir():
-        with open(os.memfd_create("zktui"), "wb", buffering=0) as file:  # noqa: PTH123
-            try:
-                file.write(content)
-            except OSError as error:  # `ulimit -f` was exceeded
-                reason = f"There is no room for the client certificate: {error.strerror or error}."
-                raise UsageError(reason, "Look at ulimit -f.") from error
-            yield f"/proc/self/fd/{file.fileno()}"
-        return
-
-    try:
-        temp_file = tempfile.NamedTemporaryFile(prefix="zktui-")  # noqa: SIM115  # readable only by the user
-        temp_file.write(content)
-        temp_file.flush()
-    except OSError as error:
-        reason = f"There is no temporary folder for the client certificate: {error.strerror or error}."
-        raise UsageError(reason, "Set TMPDIR to a folder that can be written.") from error
-    with temp_file:
-        yield temp_file.name
 
 
 _SSL_ERROR_REASONS = {
@@ -151,10 +122,12 @@ def _read_file(path: str, label: str) -> bytes:
     if not path:
         return b""
     try:
-        return Path(path).read_bytes()
+        return read_file(path, MAX_CREDENTIAL_BYTES)
     except FileNotFoundError as error:
         reason = f"The {label} does not exist: {path}."
         raise CredentialsRejectedError(reason, "Log in again, or check the path.") from error
     except OSError as error:
         reason = f"Cannot read the {label}: {path}: {error.strerror}."
-        raise CredentialsRejectedError(reason, "Check the file's owner and permissions.") from error
+        denied = isinstance(error, PermissionError)
+        hint = "Check the file's owner and permissions." if denied else "Check the path in the kubeconfig."
+        raise CredentialsRejectedError(reason, hint) from error

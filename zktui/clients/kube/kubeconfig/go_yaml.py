@@ -35,6 +35,8 @@ _RESOLVERS = (
 
 MAX_DEPTH = 100
 """The limit on nesting depth, after alias expansion."""
+MAX_VALUES = 400_000
+"""The limit on the number of keys and values, each of which takes far more time and memory than its few bytes."""
 MAX_ALIASED_VALUES = 400_000
 """The limit on the number of values that aliases stand for, after alias expansion."""
 _COMPOSER: Any = Composer
@@ -69,6 +71,8 @@ class _Composer(_COMPOSER):
         self.anchors.pop(event.anchor, None)
         node = _COMPOSER.compose_node(self, parent, index)
         self._extents[id(node)] = self._measure_extent(node)
+        if len(self._extents) > MAX_VALUES:
+            raise UnsupportedYamlError(f"it has more than {MAX_VALUES:,} values")
         return node
 
     def _count_alias(self, target: Any) -> None:

@@ -20,6 +20,7 @@ from zktui.clients.kube.kubeconfig.schema import (
 from zktui.clients.kube.net.hostname import is_valid_host
 from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import DEMO_CONTEXTS, ClusterContext
+from zktui.util.bounded_read import read_regular_file
 from zktui.util.errors import UsageError
 from zktui.util.structs import replace
 
@@ -348,7 +349,7 @@ def _load_in_cluster(context: str | None, namespace: str | None) -> ResolvedCont
     default_namespace = os.environ.get("POD_NAMESPACE", "")
     if not default_namespace:
         with suppress(OSError):
-            default_namespace = (SERVICE_ACCOUNT_DIR / "namespace").read_text().strip()
+            default_namespace = read_regular_file(SERVICE_ACCOUNT_DIR / "namespace").decode().strip()
     default_namespace = default_namespace or "default"
 
     host = os.environ["KUBERNETES_SERVICE_HOST"]

@@ -14,6 +14,7 @@ from typing import Any, TypeVar, cast
 import msgspec
 
 from zktui.core.kube.unstructured import get_string
+from zktui.util.bounded_read import MAX_KUBECONFIG_BYTES, read_file
 from zktui.util.errors import UsageError
 
 T = TypeVar("T")
@@ -148,7 +149,7 @@ def _read_document(path: Path) -> dict[str, Any]:
     from zktui.clients.kube.kubeconfig import go_yaml  # noqa: PLC0415 - a pod's service account needs no YAML
 
     try:
-        document = go_yaml.load(path.read_bytes())
+        document = go_yaml.load(read_file(path, MAX_KUBECONFIG_BYTES))
     except FileNotFoundError:
         raise
     except OSError as error:

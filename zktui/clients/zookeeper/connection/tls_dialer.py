@@ -6,11 +6,13 @@ import copy
 import socket
 import ssl
 from collections.abc import Callable
+from contextlib import nullcontext
 from typing import cast
 
 from zktui.core.interfaces import Dialer, DialError
 from zktui.core.interfaces.znodes import ConnectionLostError, TlsFiles
 from zktui.core.kube.objects import PodKey
+from zktui.util.pem_files import copy_pem_file, load_certificate
 
 
 class _TlsSocket(ssl.SSLSocket):
@@ -37,11 +39,12 @@ class TlsDialer:
         self._dialer = dialer
         self._get_hostname = get_hostname
         try:
-            self._context = ssl.create_default_context(cafile=tls.ca or None)
+            with copy_pem_file(tls.ca) if tls.ca else nullcontext() as authority:
+                self._context = ssl.create_default_context(cafile=authority)
             if tls.cert:
-                self._context.load_cert_chain(tls.cert, tls.key or None, lambda: tls.password)
+                load_certificate(self._context, tls.cert, tls.key, lambda: tls.password)
         except (OSError, ValueError) as error:  # The file is not PEM, or the password is wrong.
-            reason = getattr(error, "reason", None) or error
+            reason = getattr(error, "reason", None) or getattr(error, "strerror", None) or error
             raise ConnectionLostError(f"cannot load the TLS certificates: {reason}") from None
 
         self._context.sslsocket_class = _TlsSocket
