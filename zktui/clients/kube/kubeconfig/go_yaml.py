@@ -187,11 +187,11 @@ def load(data: bytes) -> Any:
 
 
 def _is_simple(data: bytes) -> bool:
-    """Return whether libyaml's faster composer is safe: no anchors, and too little nesting to overflow the C stack."""
+    """Return whether libyaml's faster composer is safe: no anchors, and too few values to overflow the C stack."""
     if b"&" in data:
         return False
-    max_nesting = sum(data.count(indicator) for indicator in b"[{-:?")
-    return max_nesting < 4000
+    indicator_count = sum(data.count(indicator) for indicator in b"[{-:?,")
+    return indicator_count < 4000
 
 
 def dump(document: Any) -> str:

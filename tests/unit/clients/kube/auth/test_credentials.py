@@ -6,31 +6,16 @@ import base64
 import contextlib
 import ssl
 from pathlib import Path
-from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
-import yaml
 
+from tests.unit.clients.kube.auth.endpoints import make_endpoint
 from zktui.clients.kube.auth import credentials
 from zktui.clients.kube.kubeconfig import loader
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.demo.certificates import KeyPair
 from zktui.util.errors import CredentialsRejectedError, UsageError
-
-SERVER = "https://127.0.0.1:6443"
-
-
-def make_endpoint(folder: Path, user: dict[str, Any], **cluster: Any) -> ApiEndpoint:
-    config = {
-        "current-context": "here",
-        "clusters": [{"name": "c", "cluster": {"server": SERVER, **cluster}}],
-        "users": [{"name": "u", "user": user}],
-        "contexts": [{"name": "here", "context": {"cluster": "c", "user": "u"}}],
-    }
-    file = folder / "config"
-    file.write_text(yaml.safe_dump(config))
-    return ApiEndpoint.from_kubeconfig(str(file), None, None)
 
 
 def test_token_file_is_reloaded_after_ttl(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

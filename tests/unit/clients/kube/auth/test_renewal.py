@@ -29,7 +29,7 @@ from tests.unit.clients.kube.apiserver import (
 from tests.unit.clients.kube.conftest import FAST_INTERVALS, WITH_TLS, ConnectionFactory
 from tests.unit.clients.kube.credentials import make_jwt, write_plugin
 from tests.unit.clients.kube.stream_handlers import PORT_FORWARD_PATH, respond_with_text
-from zktui.clients.kube.auth import oidc
+from zktui.clients.kube.auth import exec_plugin, oidc
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest import endpoint
 from zktui.clients.kube.rest.transport import Timeouts
@@ -194,16 +194,15 @@ def test_plugin_output_is_read_when_it_exits_right_after_wait_timeout(
     set_plugin_status(tmp_path, token="one")
     (tmp_path / "hold").touch()
 
-    class LateExitPopen(subprocess.Popen):
-        def communicate(self, *args, **kwargs):
-            try:
-                return super().communicate(*args, **kwargs)
-            except subprocess.TimeoutExpired:
-                (tmp_path / "hold").unlink(missing_ok=True)
-                self.wait()
-                raise
+    read_output = exec_plugin._read_output
 
-    monkeypatch.setattr(subprocess, "Popen", LateExitPopen)
+    def read_then_let_exit(process, *buffers):
+        has_ended = read_output(process, *buffers)
+        (tmp_path / "hold").unlink(missing_ok=True)
+        process.wait()
+        return has_ended
+
+    monkeypatch.setattr(exec_plugin, "_read_output", read_then_let_exit)
     assert get_accepted_token(log_in(server.write_kubeconfig(tmp_path, write_scripted_plugin(tmp_path)))) == "one"
 
 
