@@ -7,6 +7,7 @@ PY := $(VENV)/bin/python
 PYTHON ?= $(shell for p in python3.11 python3.12 python3.13 python3 python; do \
 	"$$p" -c 'import sys; sys.exit(sys.version_info < (3, 11))' >/dev/null 2>&1 && { echo "$$p"; break; }; done)
 PIP := $(PY) -m pip --quiet --disable-pip-version-check
+PROGRESS = $(PYTHON) -m scripts.progress
 PYTEST := $(PY) -m pytest -n auto --dist loadfile
 # Marker expressions; pyproject.toml describes the markers.
 FAST := (not (cluster or slow) or smoke) and not explore
@@ -168,24 +169,22 @@ demo-tools: need-python
 
 # Uses an installed ZooKeeper, or else downloads it once with Maven into the user's cache.
 zookeeper: $(VENV)/.run
-	@$(PY) -m zktui.demo --prepare
+	@$(PROGRESS) "Preparing ZooKeeper" $(PY) -m zktui.demo --prepare
 
 $(VENV)/bin/python: | need-python
 	@$(PYTHON) -m scripts.install_packages venv
-	@echo "Creating $(VENV) with $(PYTHON) ..."
-	@$(PYTHON) -m venv $(VENV)
+	@$(PROGRESS) "Creating $(VENV) with $(PYTHON)" $(PYTHON) -m venv $(VENV)
 
 # Byte-compiled on install, so that the first start is as fast as every other. The locks are complete: --no-deps keeps pip
 # from looking past them, which fails for a dependency with extras once a newer release of it exists.
 $(VENV)/.run: requirements.lock pyproject.toml | $(VENV)/bin/python
-	@echo "Installing zktui and its dependencies ..."
-	@$(PIP) install --no-deps --require-hashes --compile -r requirements.lock
-	@$(PIP) install --no-deps --require-hashes --compile -r requirements-build.lock
-	@$(PIP) install --no-deps --no-build-isolation --editable .
-	@$(PY) -m compileall -q zktui
+	@$(PROGRESS) "Installing zktui and its dependencies" $(SHELL) -ec '\
+		$(PIP) install --no-deps --require-hashes --compile -r requirements.lock; \
+		$(PIP) install --no-deps --require-hashes --compile -r requirements-build.lock; \
+		$(PIP) install --no-deps --no-build-isolation --editable .; \
+		$(PY) -m compileall -q zktui'
 	@touch $@
 
 $(VENV)/.dev: $(VENV)/.run requirements-dev.lock
-	@echo "Installing the test dependencies ..."
-	@$(PIP) install --no-deps --require-hashes --compile -r requirements-dev.lock
+	@$(PROGRESS) "Installing the test dependencies" $(PIP) install --no-deps --require-hashes --compile -r requirements-dev.lock
 	@touch $@

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 
+from scripts.progress import run_with_progress
 from zktui.cli.demo_launcher import export_demo_environment, launch_demo
 from zktui.util import terminal
 from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, ZktuiError
@@ -52,7 +53,9 @@ def show_commands() -> None:
 
 def show_command(*arguments: str) -> None:
     terminal.write_stdout(f"\n$ zktui {shlex.join(arguments)}\n")
-    subprocess.run([*ZKTUI, *arguments], stdin=subprocess.DEVNULL, timeout=COMMAND_TIMEOUT, check=True)  # noqa: S603
+    command = [*ZKTUI, *arguments]
+    if code := run_with_progress("Waiting for the cluster", command, timeout=COMMAND_TIMEOUT):
+        raise subprocess.CalledProcessError(code, command)
 
 
 def find_leader_node() -> str:

@@ -20,8 +20,8 @@ from typing import IO, Any
 
 from zktui.core.interfaces import FaultChoice
 from zktui.core.kube.unstructured import get_mapping
-from zktui.util import terminal
 from zktui.util.errors import EXIT_USAGE, UsageError, ZktuiError
+from zktui.util.progress_line import ProgressLine
 
 LEADER_TARGET = "leader"
 SECONDS_TARGET = "20"
@@ -98,7 +98,8 @@ def launch_demo(options: Sequence[str]) -> Generator[Path]:
             start_new_session=True,
         )
         try:
-            _wait_until_ready(process, kubeconfig)
+            with ProgressLine("Starting the demo cluster") as progress:
+                _wait_until_ready(process, kubeconfig, progress)
             yield kubeconfig
         finally:
             _stop_process(process)
@@ -132,14 +133,14 @@ def _get_wrapper_path(kubeconfig: Path) -> Path:
     return kubeconfig.parent / "bin" / "zktui"
 
 
-def _wait_until_ready(process: subprocess.Popen[str], kubeconfig: Path) -> None:
+def _wait_until_ready(process: subprocess.Popen[str], kubeconfig: Path, progress: ProgressLine) -> None:
     failure = ""
     for line in _read_lines(process.stdout):
         event = _parse_event(line)
         if event.get("state") == "failed":
             failure = event["text"]  # reported once, as zktui's own error
         elif event.get("path") != str(kubeconfig):  # the user did not ask for this temporary file
-            terminal.write_stdout(event["text"] + "\n")
+            progress.write(event["text"] + "\n")
         if event.get("state") in ("ready", "late"):
             return
     code = process.wait()

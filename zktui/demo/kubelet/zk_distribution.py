@@ -204,7 +204,7 @@ def fill_cache(cache: Path, on_progress: ProgressCallback, environ: Mapping[str,
         (work_dir / "pom.xml").write_text(render_pom())
         (work_dir / "home").mkdir()
         lib_dir = work_dir / "home" / "lib"
-        _run_maven([maven, "-B", "-f", str(work_dir / "pom.xml"), COPY_GOAL], lib_dir, on_progress, environ)
+        _run_maven([maven, "-B", "-f", str(work_dir / "pom.xml"), COPY_GOAL], lib_dir, environ)
         if not any(lib_dir.glob(f"zookeeper-{ZOOKEEPER_VERSION}.jar")):
             raise MissingSoftwareError(
                 "Maven succeeded but did not copy ZooKeeper. Check `mvn -version` and its settings."
@@ -217,10 +217,9 @@ def fill_cache(cache: Path, on_progress: ProgressCallback, environ: Mapping[str,
                 raise
 
 
-def _run_maven(command: list[str], lib: Path, on_progress: ProgressCallback, environ: Mapping[str, str]) -> None:
+def _run_maven(command: list[str], lib: Path, environ: Mapping[str, str]) -> None:
     command = [*command, "-DincludeScope=runtime", f"-DoutputDirectory={lib}"]
-    output: list[str] = []
-    with subprocess.Popen(  # noqa: S603 - the user's own mvn
+    result = subprocess.run(  # noqa: S603 - the user's own mvn
         command,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
@@ -228,13 +227,10 @@ def _run_maven(command: list[str], lib: Path, on_progress: ProgressCallback, env
         text=True,
         errors="replace",
         env=dict(environ),
-    ) as process:
-        assert process.stdout is not None
-        for line in process.stdout:
-            output.append(line.rstrip())
-            if match := re.search(r"Downloaded from \S+: \S*/(\S+\.jar)", line):
-                on_progress(f"  {match[1]}")
-    if process.returncode != 0:
+        check=False,
+    )
+    if result.returncode != 0:
+        output = result.stdout.splitlines()
         failures = [line for line in output if "ERROR" in line][:5] or output[-5:]
         raise MissingSoftwareError(
             "Maven could not download ZooKeeper. Check the network connection.\n" + "\n".join(failures)

@@ -115,7 +115,7 @@ def test_cache_is_filled_through_maven_once(environ: dict[str, str], tmp_path: P
     assert distribution.classpath == str(get_cache_dir(environ) / "lib" / "*")
     assert (get_cache_dir(environ) / "lib" / f"zookeeper-{ZOOKEEPER_VERSION}.jar").exists()
     assert messages[0].endswith(str(get_cache_dir(environ)))
-    assert messages[1:] == ["  zookeeper.jar"]
+    assert messages[1:] == [], "the jars are not listed"
     find_distribution(messages.append, environ)
     assert len(calls.read_text().splitlines()) == 1
     # The fake java writes no class archive, and an empty archive file records that.
