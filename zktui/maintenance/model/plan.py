@@ -45,6 +45,7 @@ class ActionKind(enum.StrEnum):
     """Delete the pod `target` (namespace/name) and its PVCs, which are bound to a permanently lost node."""
 
 
+NODE_NOT_FOUND_CODE = "node-not-found"
 POWERED_OFF_CONFIRMATION = "powered off"
 """The text that the user must type before a node is declared out of service."""
 
@@ -217,6 +218,10 @@ class NodePlan(Struct, frozen=True):
     findings: tuple[Finding, ...] = ()
     needs_replacement: bool = False
     """Whether the run deletes the node, and expects a new one in its place."""
+
+    @property
+    def is_missing(self) -> bool:
+        return any(finding.code == NODE_NOT_FOUND_CODE for finding in self.findings)
 
     @property
     def has_known_pods(self) -> bool:

@@ -23,6 +23,7 @@ from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.gates.schedulable import LandingInput
 from zktui.maintenance.model.options import HoldKind, Options
 from zktui.maintenance.model.plan import (
+    NODE_NOT_FOUND_CODE,
     DrainAction,
     Finding,
     FindingLevel,
@@ -266,7 +267,7 @@ class _NodePlanBuilder:
 
     def _check_node(self, name: str, node: Node | None, others: tuple[PodDrainVerdict, ...]) -> Iterable[Finding]:
         if node is None:
-            yield _explain_missing_node(name, self.snapshot.target_nodes.get(name))
+            yield _explain_missing_node(name, self.snapshot, self.ensembles)
             return
 
         if node.ready is not True:
@@ -382,13 +383,29 @@ def _loses_data_elsewhere(snapshot: ClusterSnapshot, move: SimulatedMove) -> boo
     return is_on_host_path(volatile) and is_only_copy(snapshot, move.ensemble, pod)
 
 
-def _explain_missing_node(name: str, observation: Observation[Node] | None) -> Finding:
-    if observation is not None and observation.absent:
-        code = "node-not-found"
-        reason = f"Node {name} does not exist"
-        command = command_hints.format_kubectl("get", "nodes")
-    else:
-        code = "node-unknown"
+def _explain_missing_node(name: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> Finding:
+    observation = snapshot.target_nodes.get(name)
+    if observation is None or not observation.absent:
         reason = observation.reason if observation is not None else f"Node {name} was not read"
+        return Finding(FindingLevel.STOP, reason, code="node-unknown")
+
+    members = [pod for pod in snapshot.list_member_pods(ensembles) if pod.node and _is_name_of(name, pod)]
+    nodes = list(dict.fromkeys(pod.node for pod in members))
+    if len(nodes) == 1:
+        text = f"{name} is a member, not a node. It runs on {nodes[0]}"
+        command = command_hints.format_zktui("maintain", nodes[0], "--plan")
+        remedy = f"To plan the drain of that node: {command}"
+    elif nodes:
+        places = summarize_names(f"{pod.namespace}/{pod.name} runs on {pod.node}" for pod in members)
+        text = f"{name} is a member, not a node: {places}"
         command = ""
-    return Finding(FindingLevel.STOP, reason, remedy=command, code=code, command=command)
+        remedy = "name one of those nodes"
+    else:
+        text = f"Node {name} does not exist"
+        command = remedy = command_hints.format_kubectl("get", "nodes")
+    return Finding(FindingLevel.STOP, text, remedy, code=NODE_NOT_FOUND_CODE, command=command)
+
+
+def _is_name_of(name: str, pod: Pod) -> bool:
+    """Accept a pod's name alone, with its namespace, and as `kubectl get pods -o name` prints it."""
+    return name in (pod.name, f"{pod.namespace}/{pod.name}", f"pod/{pod.name}")

@@ -25,7 +25,16 @@ from zktui.core.kube.objects import AffinityTerm, Container, Lease, OwnerReferen
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, ServerMode
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.plan import DrainAction, FindingLevel, GateName, PlanStepKind
+from zktui.maintenance.planner.document.overview import build_plan_document
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey
+
+
+@pytest.mark.parametrize("name", ["zk-1", "pod/zk-1", f"{NAMESPACE}/zk-1"])
+def test_name_of_a_member_is_refused_and_its_node_suggested(name: str) -> None:
+    plan = make_drain_plan(make_world(), (name,))
+    (stop,) = plan.stops
+    assert (stop.code, stop.command) == ("node-not-found", "zktui maintain node-2 --plan")
+    assert [section.title for section in build_plan_document(plan) if section.blocks] == ["", "Blockers"]
 
 
 def test_plan_drains_empty_nodes_first_and_leader_node_last() -> None:

@@ -38,11 +38,12 @@ _DESCRIBED_OPTIONS = ("hold", "acknowledged", "exec", "until", "hold_timeout", "
 def build_plan_document(plan: Plan, *, explain: bool = False) -> Document:
     """Build the whole document. `explain` lists all nodes and repeated findings, and adds the simulation."""
     *overview, _ = build_overview(plan, explain=explain, brief=plan.options.has_work and not explain)
-    summary = Paragraph(Styled(build_verdict(plan).summary, TextStyle.STRONG))
+    verdict = build_verdict(plan)
+    summary = Paragraph(Styled(verdict.summary, verdict.kind.style))
     options = _describe_options(plan.options, label="Options: ")  # Here they take two lines less than as a section.
-    verdict = build_section("", summary, Paragraph(describe_cost(plan)), options)
+    heading = build_section("", summary, Paragraph(describe_cost(plan)), options)
     details = build_details(plan) if explain else ()
-    return (verdict, *overview, *details)
+    return (heading, *overview, *details)
 
 
 def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None, brief: bool = False) -> Document:
@@ -50,6 +51,11 @@ def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None, brie
 
     What would read the same for every cluster is left to `explain`.
     """
+    blockers = _build_problems("Blockers", plan, FindingLevel.STOP, explain=explain)
+    options = build_section("Options", _describe_options(plan.options))
+    if plan.nodes and all(node.is_missing for node in plan.nodes):  # There is no drain to describe.
+        return blockers, options
+
     # The notes on nodes and other pods repeat the table, and the details have them.
     notes = [item for item in list_findings(plan, FindingLevel.INFO) if item.noun in ("", "member")]
     if not explain:
@@ -64,13 +70,13 @@ def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None, brie
     else:
         procedure = build_section("What will happen", describe_procedure(plan, explain=explain))
     return (
-        _build_problems("Blockers", plan, FindingLevel.STOP, explain=explain),
+        blockers,
         _build_problems("Warnings", plan, FindingLevel.WARN, explain=explain),
         build_section("Drain order", build_order_table(plan, complete=explain), _describe_order(plan), unfold, offer),
         procedure,
         build_section("Client impact", _describe_clients(plan)),
         build_section("Notes", build_finding_blocks(plan, notes, complete=explain)),
-        build_section("Options", _describe_options(plan.options)),
+        options,
     )
 
 

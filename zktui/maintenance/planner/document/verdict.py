@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from zktui.maintenance.model.plan import CONTROL_PLANE_WAIT_CODE, FindingLevel, Plan
 from zktui.maintenance.planner.document.findings import group_findings, list_findings
+from zktui.util.document import TextStyle
 from zktui.util.text import format_count
 
 
@@ -18,6 +19,12 @@ class VerdictKind(enum.Enum):
     """The run can start, but it would evict no member until something changes."""
     UNACKNOWLEDGED = enum.auto()
     BLOCKED = enum.auto()
+
+    @property
+    def style(self) -> TextStyle:
+        if self is VerdictKind.READY:
+            return TextStyle.GOOD
+        return TextStyle.BAD if self is VerdictKind.BLOCKED else TextStyle.WARNING
 
 
 class PlanVerdict(Struct, frozen=True):
