@@ -13,6 +13,7 @@ from functools import cached_property
 from itertools import pairwise, zip_longest
 from typing import NamedTuple
 
+from zktui.util.command_text import COMMAND_START
 from zktui.util.terminal import count_cells
 
 ELLIPSIS = "…"
@@ -25,7 +26,7 @@ _MIN_FIT_WIDTH = 4
 _WORD_PATTERN = re.compile(r"[^\W_]+")
 _NAME_PATTERN = re.compile(r"\w(?:[\w.-]*\w)?")
 """A DNS name in a sentence, without the punctuation that follows it."""
-_COMMAND_PATTERN = re.compile(r"\b(?:kubectl|zktui) (?:-|(?:un)?cordon|drain|describe|get|logs|delete|maintain|resume)")
+_COMMAND_PATTERN = re.compile(COMMAND_START)
 
 
 class _Word(NamedTuple):

@@ -7,7 +7,7 @@ import shutil
 import sys
 from collections.abc import Sequence
 
-from zktui.cli.handlers.document import format_document
+from zktui.cli.handlers.document import format_for_stdout
 from zktui.cli.handlers.output import echo, echo_json
 from zktui.cli.handlers.select_ensemble import require_ensembles
 from zktui.cli.handlers.sync import sync_or_warn
@@ -55,7 +55,7 @@ async def run_check(
         entries: list[JsonValue] = [build_report_json(report) for report in reports]
         echo_json({"apiVersion": "zktui/v1", "kind": "Check", "ensembles": entries}, indent=2)
     else:
-        echo(format_document(build_report_document(reports, verbose=verbose)))
+        echo(format_for_stdout(build_report_document(reports, verbose=verbose)))
     return get_exit_code(reports)
 
 

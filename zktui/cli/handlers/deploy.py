@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from zktui.cli.handlers.document import format_document
-from zktui.cli.handlers.output import echo, echo_json, warn
+from zktui.cli.handlers.document import format_for_stdout, warn_with_document
+from zktui.cli.handlers.output import echo, echo_json, echo_prose, warn
 from zktui.cli.handlers.rollout_common import (
     ChangeOptions,
     build_progress_printer,
@@ -79,7 +79,7 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
     )
     preview = build_deploy_preview(deployment, diff_only=request.diff)
     if not request.is_json and deployment.results:
-        echo(format_document(preview.document) + "\n")
+        echo(format_for_stdout(preview.document) + "\n")
 
     if not all(outcome.status.is_accepted for outcome in deployment.results):
         return _report_rejection(deployment, request)
@@ -98,7 +98,7 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
 
     def print_applied(outcome: ApplyResult) -> None:
         if not request.is_json:
-            echo(sanitize(outcome.summary))
+            echo_prose(sanitize(outcome.summary))
 
     result = await run_interruptible(
         lambda is_stopped: workloads.execute_deploy(
@@ -147,13 +147,13 @@ def _report_rejection(deployment: DeployPlan, request: DeployRequest) -> int:
 def _report_result(deployment: DeployPlan, result: DeployResult, request: DeployRequest) -> int:
     """Print the result, as text on standard error if the deploy did not succeed, and return the exit code."""
     ending = _classify_result(deployment, result)
-    text = format_document(build_deploy_result(deployment, result).document)
+    document = build_deploy_result(deployment, result).document
     if request.is_json:
         echo_json(_build_json(deployment.spec, result.results, ending.status) | ending.json_fields, indent=2)
     if ending.exit_code != EXIT_OK or (request.is_json and result.needs_restart):
-        warn(text)
+        warn_with_document(document)
     elif not request.is_json:
-        echo(f"\n{text}")
+        echo(f"\n{format_for_stdout(document)}")
     return ending.exit_code
 
 

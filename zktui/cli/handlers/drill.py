@@ -8,8 +8,8 @@ from typing import Literal, TypeVar
 from msgspec import Struct
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
-from zktui.cli.handlers.document import format_document
-from zktui.cli.handlers.output import echo, echo_json, warn
+from zktui.cli.handlers.document import format_for_stdout
+from zktui.cli.handlers.output import echo, echo_event, echo_json, echo_prose, warn
 from zktui.cli.handlers.rollout_common import check_findings
 from zktui.cli.handlers.select_ensemble import build_ambiguity_error, find_ensembles, is_selected, select_ensemble
 from zktui.cli.handlers.where import format_unfinished_drill
@@ -28,7 +28,7 @@ from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.operations.summary import OperationPreview, OperationResult
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, BlockedError, UsageError, ZktuiError
-from zktui.util.text import format_time, join_names, sanitize, to_sentence
+from zktui.util.text import join_names, sanitize, to_sentence
 
 OutputFormat = Literal["text", "jsonl"]
 T = TypeVar("T")
@@ -64,7 +64,7 @@ async def run_process_drill(session: Session, request: ProcessDrillRequest) -> i
 def _check_preview(preview: OperationPreview, request: ProcessDrillRequest | StorageDrillRequest) -> None:
     """Print the preview. Raises BlockedError if the drill cannot start, or if a stop was not acknowledged."""
     if request.output == "text":
-        echo(format_document(preview.document))
+        echo(format_for_stdout(preview.document))
     if not preview.can_start:
         obstacle = preview.obstacles[0]
         message = f"Cannot start the drill. {to_sentence(obstacle.text)} Nothing was changed."
@@ -74,7 +74,7 @@ def _check_preview(preview: OperationPreview, request: ProcessDrillRequest | Sto
 
 def _report_result(result: OperationResult, output: OutputFormat) -> int:
     if output == "text":
-        echo(f"\n{format_document(result.document)}")
+        echo(f"\n{format_for_stdout(result.document)}")
     return EXIT_OK if result.succeeded else EXIT_FAILED
 
 
@@ -97,7 +97,7 @@ async def prompt_confirmation(question: str, expected: str, *, yes: bool) -> str
         raise UsageError(
             "Cannot ask for confirmation without a terminal.", "Nothing was changed. Add --yes to confirm."
         )
-    echo(question)
+    echo_prose(question)
     answer = (await read_line() or "").strip()
     if answer != expected:
         echo("Nothing was changed.")
@@ -125,7 +125,7 @@ def build_event_printer(output: OutputFormat) -> Callable[[JournalEvent], None]:
         if output == "jsonl":
             echo_json(to_json(event))
             return
-        echo(f"{format_time(event.timestamp)}  {sanitize(format_event(event))}")
+        echo_event(event.timestamp, format_event(event))
 
     return print_event
 

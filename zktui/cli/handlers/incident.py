@@ -12,10 +12,11 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
-from zktui.cli.handlers.document import format_document
+from zktui.cli.handlers.document import format_for_stdout
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.cli.handlers.status_json import build_problem_document
+from zktui.cli.styled_text import format_paragraph, get_styled_width, measure_line
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.diagnosis.problem import Problem
 from zktui.core.logs.parser import parse_log_line
@@ -30,8 +31,8 @@ from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
 from zktui.monitoring.current_problems import measure_problems
 from zktui.readers.waits import wait_for_polls
 from zktui.session import Session
+from zktui.util.document import Document, Section, Styled, TextStyle
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK, UsageError
-from zktui.util.terminal import display_width
 from zktui.util.text import format_count, sanitize
 
 if TYPE_CHECKING:
@@ -128,37 +129,47 @@ def _format_incident(
     name = sanitize(f"{view.ensemble.namespace}/{view.ensemble.name}")
     count = format_count(len(evidence.timeline), "event")
     hint = " (--verbose lists each)" if is_shortened(entries, evidence.timeline) else ""
-    rows = [f"Timeline of {name} from {format_time(since)} to {format_time(until)}: {count}{hint}"]
+    title = f"Timeline of {name} from {format_time(since)} to {format_time(until)}: {count}{hint}"
+    width = get_styled_width(sys.stdout)
+    rows = [format_paragraph(Styled(title, TextStyle.STRONG), width)]
 
     member_width = max((len(sanitize(entry.member)) for entry in entries), default=0)
     for entry in entries:
         mark = "!" if entry.is_problem else " "
         member = sanitize(entry.member).ljust(member_width)
-        row = f"{format_time(entry.timestamp)} {mark} {member}  {sanitize(entry.text)}"
+        style = TextStyle.WARNING if entry.is_problem else TextStyle.PLAIN
+        head = (Styled(format_time(entry.timestamp), TextStyle.MUTED), " ", Styled(mark, style), f" {member}  ")
+        text = entry.text
         event = entry.event
         if event is not None and event.count > 1:
-            row += f" ({event.count} times, last at {format_time(event.until)[_TIME]})"
-        rows.append(row)
+            text += f" ({event.count} times, last at {format_time(event.until)[_TIME]})"
+        rows.append(format_paragraph(Styled(text, style), width, head=head))
         # The text of a repeated message is its log line.
         if event is not None and event.kind is not EventKind.REPEATED and (entry.is_problem or request.verbose):
-            rows += _format_log_lines(event, request.lines, stamp_formatter)
+            rows += _format_log_lines(event, request.lines, stamp_formatter, width)
 
-    summary = format_document(build_summary_document(view, evidence, format_time, problems))
+    summary = build_summary_document(view, evidence, format_time, problems)
     timeline = "\n".join(rows)
     if sys.stdout.isatty():
         return f"{timeline}\n\n{_keep_headline_on_screen(summary)}"
-    return f"{summary}\n\n{timeline}"
+    return f"{format_for_stdout(summary)}\n\n{timeline}"
 
 
-def _keep_headline_on_screen(summary: str) -> str:
-    """Move the first line to the end if the rest of the summary would scroll it away."""
+def _keep_headline_on_screen(summary: Document) -> str:
+    """Format the summary, with its first block at the end if the rest would scroll that away."""
     columns, height = shutil.get_terminal_size()
-    headline, *details = summary.split("\n")
-    row_count = sum(math.ceil(display_width(line) / max(1, columns)) for line in (headline, *details))
-    return summary if row_count + _ROWS_AFTER_SUMMARY <= height else "\n".join([*details, headline])
+    text = format_for_stdout(summary)
+    row_count = sum(math.ceil(measure_line(line) / max(1, columns)) for line in text.split("\n"))
+    if row_count + _ROWS_AFTER_SUMMARY <= height:
+        return text
+    (section,) = summary
+    headline, *details = section.blocks
+    return format_for_stdout((Section(section.title, (*details, headline)),))
 
 
-def _format_log_lines(event: IncidentEvent, limit: int, stamp_formatter: StampFormatter) -> list[str]:
+def _format_log_lines(
+    event: IncidentEvent, limit: int, stamp_formatter: StampFormatter, width: int | None
+) -> list[str]:
     """Format the event's first `limit` log lines, with their times below the event's, and count the others."""
     indent = " " * _TIME.start
     shown = event.lines[:limit]
@@ -166,7 +177,7 @@ def _format_log_lines(event: IncidentEvent, limit: int, stamp_formatter: StampFo
     for line in shown:
         line_time = stamp_formatter.format(line.stamp)[_TIME_WITH_MILLIS]
         message = sanitize(parse_log_line(line.text).message, 8)
-        rows.append(f"{indent}{line_time}  {message}")
+        rows.append(format_paragraph(message, width, head=(indent, Styled(line_time, TextStyle.MUTED), "  ")))
     total = max(event.count, len(event.lines))
     if shown and total > limit:
         omitted = format_count(total - len(shown), "more line")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Callable, Sequence
 from itertools import cycle
@@ -32,11 +31,6 @@ _LEVEL_COLORS = {
     LogLevel.DEBUG: _DIM,
     LogLevel.TRACE: _DIM,
 }
-
-
-def should_use_color() -> bool:
-    """Return whether standard output is a terminal on which colors are not disabled."""
-    return sys.stdout.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
 
 
 class TextFormatter:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import aclosing, suppress
 from pathlib import Path
@@ -11,9 +12,10 @@ from typing import TYPE_CHECKING, Literal
 from msgspec import Struct
 
 from zktui.cli.handlers.console import handle_interrupts
-from zktui.cli.handlers.log_format import LinesFormatter, TextFormatter, build_json_formatter, should_use_color
+from zktui.cli.handlers.log_format import LinesFormatter, TextFormatter, build_json_formatter
 from zktui.cli.handlers.output import echo, warn
 from zktui.cli.handlers.select_ensemble import find_ensembles, select_ensemble
+from zktui.cli.styled_text import should_use_color
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
@@ -178,7 +180,7 @@ class _LogPrinter:
         self._format_lines: LinesFormatter = (
             build_json_formatter(view.ensemble.namespace)
             if request.output == "json"
-            else TextFormatter(names, pattern, utc=request.utc, use_color=should_use_color()).format_lines
+            else TextFormatter(names, pattern, utc=request.utc, use_color=should_use_color(sys.stdout)).format_lines
         )
 
     def print_lines(self, lines: Sequence[LogLine]) -> bool:

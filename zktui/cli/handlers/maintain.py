@@ -12,11 +12,12 @@ from msgspec import Struct
 
 from zktui.cli.handlers.console import is_interactive, read_line
 from zktui.cli.handlers.document import format_document
-from zktui.cli.handlers.output import echo, echo_json, warn
+from zktui.cli.handlers.output import echo, echo_json, echo_prose, warn
 from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.cli.handlers.run_follower import RunFollower, format_ending
 from zktui.cli.handlers.select_ensemble import require_ensembles
 from zktui.cli.handlers.sync import sync_or_warn
+from zktui.cli.styled_text import should_use_color
 from zktui.core.advice import command_hints
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
@@ -29,7 +30,7 @@ from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.session import Session
 from zktui.util import terminal
-from zktui.util.document import BULLET, Block, Paragraph, Section, Table, Text, to_raw_text
+from zktui.util.document import BULLET, Block, Paragraph, Section, Styled, Table, Text, split_text, to_raw_text
 from zktui.util.errors import (
     EXIT_BLOCKED,
     EXIT_FAILED,
@@ -156,7 +157,7 @@ def resolve_options(request: MaintainRequest, node_count: int) -> Options:
 def _print_plan(plan: Plan, request: MaintainRequest) -> None:
     if request.output == "text":
         width = shutil.get_terminal_size().columns if sys.stdout.isatty() and not terminal.is_plain() else None
-        echo(format_plan(plan, explain=request.explain, width=width))
+        echo(format_plan(plan, explain=request.explain, width=width, styled=should_use_color(sys.stdout)))
     elif request.output == "json":
         echo_json(plan_to_json(plan), indent=2)
     else:
@@ -169,23 +170,23 @@ async def _confirm_plan(plan: Plan) -> bool:
             for finding in other.findings:
                 if get_confirmation(finding.code):
                     warning = sanitize(f"{other.pod.namespace}/{other.pod.name} {finding.text}")
-                    echo(f"\n{warning}.")
+                    echo_prose(f"\n{warning}.")
 
     names = sanitize(summarize_names(node.name for node in plan.nodes))
     context = command_hints.get_cluster_context()
     location = f" in context {sanitize(context.name)}" if context is not None and context.name else ""
     action = " and run the --exec command" if plan.options.exec is not None else ""
-    echo(f"\nDrain {names}{location}{action}? Type yes to start: ")
+    echo_prose(f"\nDrain {names}{location}{action}? Type yes to start: ")
     return (await read_line() or "").strip().lower() == "yes"
 
 
-def format_plan(plan: Plan, *, explain: bool = False, width: int | None = None) -> str:
+def format_plan(plan: Plan, *, explain: bool = False, width: int | None = None, styled: bool = False) -> str:
     """Format the plan, starting with its verdict. It is fitted to `width`, unless `explain` is set."""
     document = build_plan_document(plan, explain=explain)
     if width is not None and not explain:
         names = _build_short_names(plan)
         document = tuple(_fit_section(section, width, names) for section in document)
-    return format_document(document)
+    return format_document(document, width if styled else None)
 
 
 def _build_short_names(plan: Plan) -> ShortNames:
@@ -222,8 +223,11 @@ def _fit_block(block: Block, width: int, names: ShortNames) -> Block:
 def _iter_narrower_tables(table: Table, names: ShortNames) -> Iterator[Table]:
     """Yield the table, then with ever shorter names, and then with ever fewer columns."""
 
+    def shorten_cell(cell: Text, limit: int) -> Text:
+        return tuple(Styled(names.shorten(part.text, limit), part.style) for part in split_text(cell))
+
     def shorten_row(row: tuple[Text, ...], limit: int) -> tuple[Text, ...]:
-        return tuple(names.shorten(to_raw_text(cell), limit) for cell in row)
+        return tuple(shorten_cell(cell, limit) for cell in row)
 
     yield table
 

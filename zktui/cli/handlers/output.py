@@ -3,14 +3,24 @@
 from __future__ import annotations
 
 import math
+import sys
 import time
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from msgspec import Struct
 
+from zktui.cli.styled_text import (
+    format_fields,
+    format_line,
+    format_paragraph,
+    format_prose,
+    get_styled_width,
+    measure_line,
+)
 from zktui.core.kube.unstructured import dump_json
 from zktui.util import terminal
+from zktui.util.document import Styled, Text, TextStyle
 from zktui.util.text import format_duration, format_time, sanitize
 
 if TYPE_CHECKING:
@@ -21,6 +31,7 @@ T = TypeVar("T")
 LONG_WAIT = 60.0
 """Seconds within which a pod has usually terminated, or a member has rejoined."""
 WAIT_REMINDER_INTERVAL = 300.0
+COLUMN_GAP = " " * 3
 PROGRESS_INDENT = " " * 10
 
 
@@ -28,30 +39,74 @@ class TextColumn(Struct, Generic[T], frozen=True):
     """A column of a printed table, with the function that formats its cell for one item."""
 
     title: str
-    format_cell: Callable[[T], str]
+    format_cell: Callable[[T], Text]
     align_right: bool = False
+    is_minor: bool = False
+    """Whether a narrow terminal omits the column, rather than start a further table for it."""
 
 
-def format_table(items: Iterable[T], *columns: TextColumn[T]) -> str:
-    """Format a row for each item as kubectl does: columns as wide as their widest cell, three spaces apart."""
-    rows = [[sanitize(column.title) for column in columns]]
-    for item in items:
-        rows.append([sanitize(column.format_cell(item)) for column in columns])
-    widths = [max(map(terminal.display_width, cells)) for cells in zip(*rows, strict=True)]
+def format_table(items: Iterable[T], *columns: TextColumn[T], width: int | None = None) -> str:
+    """Format a row for each item as kubectl does: columns as wide as their widest cell, three spaces apart.
 
-    lines: list[str] = []
-    for row in rows:
-        parts: list[str] = []
-        for column, width, cell in zip(columns, widths, row, strict=True):
-            pad = " " * (width - terminal.display_width(cell))
-            parts.append(pad + cell if column.align_right else cell + pad)
-        lines.append("   ".join(parts).rstrip())
-    return "\n".join(lines)
+    With a `width`, it has colors, and the columns that do not fit form further tables, each with the first column.
+    If even two columns are too wide, each item becomes a list of fields.
+    """
+    titles = [column.title for column in columns]
+    records = [[column.format_cell(item) for column in columns] for item in items]
+    header = [Styled(title, TextStyle.MUTED) for title in titles]
+    rows = [[format_line(cell, width) for cell in cells] for cells in (header, *records)]
+    widths = [max(map(measure_line, cells)) for cells in zip(*rows, strict=True)]
+
+    groups = _group_columns(widths, width)
+    if groups is None:
+        fields = (format_fields(list(zip(titles, cells, strict=True)), width) for cells in records)
+        return "\n\n".join("\n".join(lines) for lines in fields)
+
+    def pad_cell(row: Sequence[str], index: int) -> str:
+        pad = " " * (widths[index] - measure_line(row[index]))
+        return pad + row[index] if columns[index].align_right else row[index] + pad
+
+    tables: list[str] = []
+    for group in groups:
+        if tables and all(columns[index].is_minor for index in group[1:]):
+            continue
+        lines = (COLUMN_GAP.join(pad_cell(row, index) for index in group).rstrip() for row in rows)
+        tables.append("\n".join(lines))
+    return "\n\n".join(tables)
+
+
+def _group_columns(widths: Sequence[int], limit: int | None) -> list[list[int]] | None:
+    """Put each column's index into the first group that has room. Return None if one fits in no group."""
+
+    def fits(group: Sequence[int]) -> bool:
+        return limit is None or sum(widths[index] for index in group) + len(COLUMN_GAP) * (len(group) - 1) <= limit
+
+    groups = [[0]]
+    for index in range(1, len(widths)):
+        if not fits([0, index]):
+            return None
+        group = next((group for group in groups if fits([*group, index])), None)
+        if group is None:
+            groups.append([0, index])
+        else:
+            group.append(index)
+    return groups
 
 
 def echo(text: str = "") -> None:
     """Write one or more lines to standard output without buffering, so that a run can be followed live."""
     terminal.write_stdout(text + "\n")
+
+
+def echo_prose(text: str) -> None:
+    """Write sentences that are safe to print. On a terminal they are wrapped."""
+    echo(format_prose(text, get_styled_width(sys.stdout)))
+
+
+def echo_event(timestamp: float, text: Text) -> None:
+    """Write one step of a run after its time."""
+    head = (Styled(format_time(timestamp), TextStyle.MUTED), "  ")
+    echo(format_paragraph(text, get_styled_width(sys.stdout), head=head))
 
 
 def echo_json(document: JsonValue, *, indent: int | None = None) -> None:
@@ -60,7 +115,12 @@ def echo_json(document: JsonValue, *, indent: int | None = None) -> None:
 
 
 def warn(text: str) -> None:
-    """Write one line to standard error."""
+    """Write sentences to standard error, like `echo_prose`."""
+    echo_stderr(format_prose(text, get_styled_width(sys.stderr)))
+
+
+def echo_stderr(text: str) -> None:
+    """Write lines to standard error as they are."""
     terminal.write_stderr(text + "\n")
 
 
@@ -72,8 +132,8 @@ class ProgressPrinter:
         self._began_at = self._printed_at = now()
         self._printed_topic: Hashable = None
 
-    def print_line(self, timestamp: float, text: str) -> None:
-        echo(f"{format_time(timestamp)}  {sanitize(text)}")
+    def print_line(self, timestamp: float, text: Text) -> None:
+        echo_event(timestamp, text)
         self._printed_topic = None
         self.begin_wait()
 
@@ -97,7 +157,7 @@ class ProgressPrinter:
         if usual == math.inf:
             self._printed_at = now  # its time must not make the next wait look long
         elif is_cut and now - self._printed_at >= limit:
-            echo("\n".join(PROGRESS_INDENT + line for line in lines))
+            echo_prose("\n".join(PROGRESS_INDENT + line for line in lines))
             self._printed_at = now
             self._printed_topic = topic
 

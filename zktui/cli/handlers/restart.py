@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.cli.handlers.document import format_document
+from zktui.cli.handlers.document import format_for_stdout
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.plan_json import finding_to_json, gate_to_json
 from zktui.cli.handlers.rollout_common import (
@@ -55,7 +55,7 @@ async def run_restart(session: Session, request: RestartRequest, options: Change
 
     can_start = not review.obstacles and not review.unacknowledged
     if options.output == "text":
-        echo(format_document(build_restart_preview(review).document))
+        echo(format_for_stdout(build_restart_preview(review).document))
     elif plan_only or not can_start:
         echo_json(build_json_object("RestartPlan", review.ensemble, **_build_plan_fields(review)), indent=2)
     if plan_only or not can_start:
@@ -70,7 +70,7 @@ async def run_restart(session: Session, request: RestartRequest, options: Change
     result = await run_interruptible(lambda is_stopped: service.run(review, RestartControls(on_progress, is_stopped)))
 
     if options.output == "text":
-        echo(f"\n{format_document(build_restart_result(result).document)}")
+        echo(f"\n{format_for_stdout(build_restart_result(result).document)}")
     else:
         echo_json(build_json_object("Restart", review.ensemble, **_build_result_fields(review, result)), indent=2)
     return EXIT_CODES[result.status]

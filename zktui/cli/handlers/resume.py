@@ -8,8 +8,8 @@ from typing import Literal
 from msgspec import Struct
 
 from zktui.cli.handlers.console import is_interactive, read_line
-from zktui.cli.handlers.document import format_document
-from zktui.cli.handlers.output import echo, warn
+from zktui.cli.handlers.document import format_for_stdout
+from zktui.cli.handlers.output import echo, echo_prose, warn
 from zktui.cli.handlers.run_follower import RunFollower
 from zktui.cli.handlers.select_ensemble import filter_runs
 from zktui.cli.handlers.unfinished import LEASE_POLL_INTERVAL, UnfinishedOverview, read_overview
@@ -109,7 +109,7 @@ def _print_run(session: Session, run: UnfinishedRun, request: ResumeRequest) -> 
         replace(run, next_step=""), session.clock.timestamp(), session.store.get_view(), with_actions=False
     )
     confirmation = build_discard_confirmation(run) if request.abort else build_resume_confirmation(run)
-    echo(format_document((*details, *confirmation)))
+    echo(format_for_stdout((*details, *confirmation)))
 
 
 def _check_absent_run(overview: UnfinishedOverview, request: ResumeRequest) -> None:
@@ -189,7 +189,9 @@ async def _prompt_takeover(run: UnfinishedRun, context: str) -> str:
     """Prompt for the confirmation that another user's run requires. The service rejects a wrong one later."""
     if not run.confirmation:
         return ""
-    echo("\n" + sanitize(f"Take over the run from {get_owner(run)} in context {context}? Type {run.confirmation}: "))
+    echo_prose(
+        "\n" + sanitize(f"Take over the run from {get_owner(run)} in context {context}? Type {run.confirmation}: ")
+    )
     return (await read_line() or "").strip()
 
 
@@ -197,7 +199,7 @@ async def _confirm(run: UnfinishedRun, request: ResumeRequest, context: str) -> 
     if run.confirmation:
         return False  # the takeover prompt was left empty
     verb = "Discard" if request.abort else "Resume"
-    echo(f"\n{verb} run {sanitize(run.run_id)} in context {sanitize(context)}? Type yes: ")
+    echo_prose(f"\n{verb} run {sanitize(run.run_id)} in context {sanitize(context)}? Type yes: ")
     return (await read_line() or "").strip().lower() == "yes"
 
 

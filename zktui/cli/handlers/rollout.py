@@ -7,7 +7,7 @@ import signal
 from msgspec import Struct
 
 from zktui.cli.handlers.console import handle_interrupts
-from zktui.cli.handlers.document import format_document
+from zktui.cli.handlers.document import format_for_stdout, warn_with_document
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.rollout_common import (
     ChangeOptions,
@@ -98,7 +98,7 @@ async def _run_status(session: Session, ensemble: Ensemble, request: RolloutRequ
     with handle_interrupts(signals.append):
         while True:
             snapshot = await read_snapshot(ensemble, clients)
-            text = format_document(build_status_preview(snapshot).document)
+            text = format_for_stdout(build_status_preview(snapshot).document)
             complete = is_ensemble_healthy(snapshot) and not is_update_open(snapshot)
             if not request.is_json and text != last_text:
                 echo(text if not last_text else "\n" + text)
@@ -167,7 +167,7 @@ async def _run_history(session: Session, ensemble: Ensemble, request: RolloutReq
         lines += to_yaml(revisions[0].template).splitlines()
         echo("\n".join(map(sanitize, lines)))
     else:
-        echo(format_document(build_history_document(revisions, snapshot)))
+        echo(format_for_stdout(build_history_document(revisions, snapshot)))
     return EXIT_OK
 
 
@@ -199,7 +199,7 @@ async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequ
     plan = await workloads.plan_update(ensemble, update, lambda reason: warn(sanitize(to_sentence(reason))))
     preview = build_update_preview(plan)
     if not request.is_json:
-        echo(format_document(preview.document) + ("" if preview.is_view_only else "\n"))
+        echo(format_for_stdout(preview.document) + ("" if preview.is_view_only else "\n"))
     if preview.is_view_only:
         if request.is_json:
             _print_result_json(ensemble, RolloutResult(RolloutStatus.DONE, preview.summary, seconds=0.0))
@@ -232,20 +232,20 @@ async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequ
     if request.is_json:
         _print_result_json(ensemble, result)
     else:
-        echo(f"\n{format_document(build_update_result(plan, result).document)}")
+        echo(f"\n{format_for_stdout(build_update_result(plan, result).document)}")
     return get_exit_code(result)
 
 
 def _report_pause(result: RolloutResult, plan: UpdatePlan, request: RolloutRequest) -> int:
-    text = format_document(build_update_result(plan, result).document)
+    document = build_update_result(plan, result).document
     if result.status is not RolloutStatus.DONE:
-        warn(text)
+        warn_with_document(document)
         if request.is_json:
             _print_result_json(plan.ensemble, result)
     elif request.is_json:
         echo_json(build_json_object("Rollout", plan.ensemble, status="held", partition=plan.replicas), indent=2)
     else:
-        echo(text)
+        echo(format_for_stdout(document))
     return get_exit_code(result)
 
 

@@ -11,7 +11,7 @@ from typing import Literal, TypeVar
 from msgspec import Struct
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
-from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo, warn
+from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo_prose, warn
 from zktui.cli.handlers.select_ensemble import build_no_ensemble_error, find_ensembles, select_ensemble
 from zktui.core.advice import command_hints
 from zktui.core.discovery.workloads import detect_ensemble
@@ -30,6 +30,7 @@ from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.takeover import Takeover
 from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent, ProgressKind
 from zktui.session import Session
+from zktui.util.document import Styled, TextStyle
 from zktui.util.errors import (
     EXIT_BLOCKED,
     EXIT_FAILED,
@@ -183,7 +184,7 @@ async def check_obstacles(obstacles: Sequence[Obstacle], name: str, override: st
         warn(f"Overridden: {reasons}")
         return name
     if is_interactive() and not quiet:
-        echo(f"Type {sanitize(name)} to override the problems above: ")
+        echo_prose(f"Type {sanitize(name)} to override the problems above: ")
         if (await read_line() or "").strip() == name:
             return name
     raise BlockedError(
@@ -200,7 +201,7 @@ async def confirm_change(question: str, options: ChangeOptions) -> bool:
             "Cannot ask for confirmation without a terminal, or with JSON output.",
             "Nothing was changed. Add --yes to confirm.",
         )
-    echo(f"{question} Type yes: ")
+    echo_prose(f"{question} Type yes: ")
     if (await read_line() or "").strip().lower() == "yes":
         return True
     warn("Nothing was changed.")
@@ -239,7 +240,8 @@ def build_progress_printer(options: ChangeOptions) -> Callable[[ProgressEvent], 
         elif event.kind is ProgressKind.WAIT:
             printer.show_wait([event.text], event.member, LONG_WAIT + (options.dwell or 0.0))
         elif options.verbose or event.kind is not ProgressKind.DETAIL:
-            printer.print_line(event.timestamp, event.text)
+            style = TextStyle.WARNING if event.kind is ProgressKind.WARNING else TextStyle.PLAIN
+            printer.print_line(event.timestamp, Styled(event.text, style))
 
     return print_progress
 

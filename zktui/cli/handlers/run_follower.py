@@ -5,20 +5,24 @@ from __future__ import annotations
 import asyncio
 import math
 import signal
+import sys
 from collections.abc import Hashable, Iterator
 from typing import NamedTuple
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive
-from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo, echo_json, warn
+from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo, echo_json, echo_stderr, warn
 from zktui.cli.handlers.run_prompts import find_prompt, prompt_user
+from zktui.cli.styled_text import format_paragraph, get_styled_width
 from zktui.core.advice import command_hints
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind
 from zktui.maintenance.model.plan import ActionKind, Gate
 from zktui.maintenance.model.run import CommandKind, JournalKind, NodeStep, PodStep, Run, RunCommand, RunStatus
+from zktui.maintenance.model.styles import get_event_style, get_status_style
 from zktui.maintenance.state.exec_files import get_output_path
 from zktui.maintenance.state.journal import FileJournal, to_json
 from zktui.maintenance.state.next_steps import list_next_steps
+from zktui.util.document import Styled
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK
 from zktui.util.text import sanitize
 
@@ -89,14 +93,21 @@ class RunFollower:
         if self._jsonl and run.status.has_ended:
             echo_json({"kind": "result", "status": run.status.value, "message": run.message, **outcome.to_json()})
         else:
-            self._print_text("\n".join(("", *map(sanitize, outcome.lines))))
+            self._print_text("\n".join(("", *self._format_outcome())))
         for line in _iter_advice(self._engine):
             warn(line)
+
+    def _format_outcome(self) -> Iterator[str]:
+        width = get_styled_width(sys.stderr if self._jsonl else sys.stdout)
+        outcome = self._engine.outcome
+        style = get_status_style(self._engine.run.status.value, is_degraded=outcome.is_degraded)
+        for line in outcome.lines:
+            yield format_paragraph(Styled(line, style) if line == outcome.headline else line, width)
 
     def _print_text(self, text: str) -> None:
         """Print to standard output or, if that carries JSON, to standard error."""
         if self._jsonl:
-            warn(text)
+            echo_stderr(text)
         else:
             echo(text)
 
@@ -134,7 +145,7 @@ class RunFollower:
             if self._jsonl:
                 echo_json(to_json(event))
             elif event.is_shown(verbose=self._verbose) and not event.is_outcome:
-                self._printer.print_line(event.timestamp, event.text)
+                self._printer.print_line(event.timestamp, Styled(event.text, get_event_style(event)))
         self._print_new_output()
 
     def _print_new_output(self) -> None:

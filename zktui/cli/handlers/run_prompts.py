@@ -7,7 +7,7 @@ import asyncio
 from msgspec import Struct
 
 from zktui.cli.handlers.console import discard_pending_input, is_interactive, read_line
-from zktui.cli.handlers.output import echo, warn
+from zktui.cli.handlers.output import echo_prose, warn
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_checks import CheckWait
 from zktui.maintenance.model.node_work import SSH_DISCONNECT_CODE, ExecStatus, NodeWork, WaitKind, WorkChoice
@@ -138,7 +138,7 @@ async def _read_answers(engine: Engine, prompt: RunPrompt) -> None:
     """Ask until the prompt no longer applies or the input ends."""
     while find_prompt(engine.run) == prompt:
         if prompt.text:
-            echo("\n".join(("", sanitize(prompt.text), *prompt.menu)))
+            echo_prose("\n".join(("", sanitize(prompt.text), *prompt.menu)))
         if (line := await read_line()) is None:
             engine.continue_without_terminal()
             return

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -9,18 +10,22 @@ from typing import Literal
 
 from msgspec import Struct
 
-from zktui.cli.handlers.document import format_document
+from zktui.cli.handlers.document import format_document, warn_with_document
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
+from zktui.cli.styled_text import format_paragraph, get_styled_width
 from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import JsonValue
+from zktui.maintenance.model.styles import get_status_style
 from zktui.maintenance.report.archive import PastRun, list_runs, select_past_run
 from zktui.maintenance.report.as_json import encode_report, to_jsonl
-from zktui.maintenance.report.markdown import to_markdown
+from zktui.maintenance.report.document import build_report_document, format_report_title
+from zktui.maintenance.report.markdown import VERBOSE_HINT, to_markdown
 from zktui.maintenance.report.model import RunReport
 from zktui.maintenance.resume.document import build_journaled_document
 from zktui.maintenance.resume.from_journals import list_journaled_runs
 from zktui.maintenance.state.journal_metadata import parse_context
+from zktui.util.document import Styled, TextStyle
 from zktui.util.errors import EXIT_FAILED, EXIT_OK
 from zktui.util.text import format_datetime, format_duration, sanitize
 
@@ -68,7 +73,8 @@ def _warn_of_interrupted_runs(state_dir: Path) -> None:
     runs = [run for run in list_journaled_runs(state_dir) if not (run.in_progress or run.status.has_ended)]
     for run in runs[:MAX_INTERRUPTED_RUNS]:
         if run.context is None or not run.context.demo:  # a demo cluster ends with its process
-            warn(f"\n{format_document(build_journaled_document(run, time.time()))}")
+            warn("")
+            warn_with_document(build_journaled_document(run, time.time()))
 
 
 def _format_runs(past_runs: Sequence[PastRun]) -> str:
@@ -88,6 +94,7 @@ def _format_runs(past_runs: Sequence[PastRun]) -> str:
         TextColumn("CORDONED", _from_report(lambda report: _format_nodes(report.cordoned))),
         TextColumn("NODES", _from_report(lambda report: _format_nodes(get_strings(report.plan, "nodes")))),
         TextColumn("CONTEXT", _from_report(_format_context)),
+        width=get_styled_width(sys.stdout),
     )
 
 
@@ -96,8 +103,10 @@ def _from_report(format_cell: Callable[[RunReport], str]) -> Callable[[PastRun],
     return lambda run: "" if run.report is None else format_cell(run.report)
 
 
-def _format_status(run: PastRun) -> str:
-    return f"{run.status},degraded" if run.report is not None and run.report.outcome.is_degraded else run.status
+def _format_status(run: PastRun) -> Styled:
+    is_degraded = run.report is not None and run.report.outcome.is_degraded
+    text = f"{run.status},degraded" if is_degraded else run.status
+    return Styled(text, get_status_style(run.status, is_degraded=is_degraded))
 
 
 def _format_progress(report: RunReport) -> str:
@@ -143,7 +152,21 @@ def _print_report(run: PastRun, request: RunsRequest) -> int:
         return EXIT_FAILED
     if request.output == "json":
         echo_json(encode_report(run.report), indent=2)
+    elif request.output == "jsonl":
+        echo(to_jsonl(run.report).rstrip("\n"))
     else:
-        text = to_jsonl(run.report) if request.output == "jsonl" else to_markdown(run.report, verbose=request.verbose)
-        echo(text.rstrip("\n"))
+        echo(_format_report(run.report, verbose=request.verbose))
     return EXIT_OK
+
+
+def _format_report(report: RunReport, *, verbose: bool) -> str:
+    """Format the report as the UI shows it, or as Markdown where it gets no colors."""
+    width = get_styled_width(sys.stdout)
+    if width is None:
+        return to_markdown(report, verbose=verbose).rstrip("\n")
+
+    title = format_paragraph(Styled(format_report_title(report), TextStyle.STRONG), width)
+    chunks = [title, format_document(build_report_document(report, verbose=verbose), width)]
+    if not verbose:
+        chunks.append(format_paragraph(Styled(VERBOSE_HINT, TextStyle.MUTED), width))
+    return "\n\n".join(chunks)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 
-from zktui.cli.handlers.document import format_document
+from zktui.cli.handlers.document import format_for_stdout
 from zktui.cli.handlers.output import TextColumn, format_table
+from zktui.cli.styled_text import format_paragraph, get_styled_width
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.diagnosis.diagnose import Diagnosis
 from zktui.core.diagnosis.document import iter_detail_blocks, iter_problem_blocks
@@ -17,51 +19,66 @@ from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import DisruptionBudget
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import describe_separate_servers
+from zktui.core.zookeeper.styles import get_quorum_style, get_role_style
 from zktui.core.zookeeper.types import Member
 from zktui.maintenance.model.read_errors import find_list_failure
 from zktui.session import Session
-from zktui.util.document import build_section
+from zktui.util.document import UNKNOWN, WARNING, Paragraph, Styled, Text, TextStyle, build_section
 from zktui.util.text import format_age, join_names, sanitize
 
 
 def format_status(view: ClusterView, diagnosis: Diagnosis, session: Session) -> str:
     blocks = [_format_ensemble(ensemble, view, diagnosis[ensemble.key]) for ensemble in view.ensembles]
-    return "\n\n".join([f"context {sanitize(session.context.name)}", *blocks])
+    return "\n\n".join([_format_sentence(("context ", Styled(session.context.name, TextStyle.STRONG))), *blocks])
 
 
 def _format_ensemble(view: EnsembleView, cluster_view: ClusterView, problems: Sequence[Problem]) -> str:
-    lines = [f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}   {format_quorum(view)}"]
+    name = Styled(f"{view.ensemble.namespace}/{view.ensemble.name}", TextStyle.STRONG)
+    verdict = Styled(format_quorum(view), get_quorum_style(view.quorum))
+    lines = [format_paragraph(verdict, get_styled_width(sys.stdout), head=(name, "   "))]
     # The first line already states a problem of the quorum.
     lines += [_format_details(problem) for problem in problems if problem.code in QUORUM_CODES]
 
     pods_known = find_list_failure(cluster_view, SourceKind.PODS) is None
-    lines.append(_format_members(view.members, cluster_view) if pods_known else "? Members unknown: cannot list pods")
+    if pods_known:
+        lines.append(_format_members(view.members, cluster_view))
+    else:
+        lines.append(_format_sentence("Members unknown: cannot list pods", UNKNOWN))
     if text := format_problems([problem for problem in problems if problem.code not in QUORUM_CODES]):
         lines.append(text)
     lines += _format_notes(view.members)
-    lines += [f"! {sanitize(message)}" for message in remote_voters.describe_remote_voters(view.remote_voters)]
+    lines += [
+        _format_sentence(message, WARNING) for message in remote_voters.describe_remote_voters(view.remote_voters)
+    ]
 
     lines += [_format_budget(budget) for budget in view.budgets]
     if not pods_known or find_list_failure(cluster_view, SourceKind.BUDGETS) is not None:
-        lines.append("? PDB unknown")
+        lines.append(_format_sentence("PDB unknown", UNKNOWN))
     if find_list_failure(cluster_view, SourceKind.NODES) is not None:
-        lines.append("? Cordoned nodes unknown: cannot list nodes")
+        lines.append(_format_sentence("Cordoned nodes unknown: cannot list nodes", UNKNOWN))
     if (gap := find_counter_gap(view.members)) is not None:
-        lines.append(f"{sanitize(gap.describe())}.")
+        lines.append(_format_sentence(Styled(f"{gap.describe()}.", TextStyle.MUTED)))
     return "\n".join(lines)
 
 
+def _format_sentence(text: Text, mark: Text = "") -> str:
+    return format_for_stdout((build_section("", Paragraph(text, mark)),))
+
+
 def format_problems(problems: Sequence[Problem]) -> str:
-    return format_document((build_section("", iter_problem_blocks(problems)),))
+    return format_for_stdout((build_section("", iter_problem_blocks(problems)),))
 
 
 def _format_details(problem: Problem) -> str:
-    return format_document((build_section("", iter_detail_blocks(problem)),))
+    return format_for_stdout((build_section("", iter_detail_blocks(problem)),))
 
 
 def _format_budget(budget: DisruptionBudget) -> str:
     counts = f"{budget.current_healthy} healthy, minimum {budget.desired_healthy}, {budget.expected_pods} expected"
-    return f"PDB {sanitize(budget.name)} allows {budget.describe_allowed()} ({counts})"
+    style = TextStyle.GOOD if budget.allows_eviction else TextStyle.WARNING
+    return _format_sentence(
+        (f"PDB {budget.name} ", Styled(f"allows {budget.describe_allowed()}", style), f" ({counts})")
+    )
 
 
 def format_quorum(view: EnsembleView) -> str:
@@ -117,39 +134,49 @@ def _format_notes(members: Sequence[Member]) -> list[str]:
     lines: list[str] = []
     for note, names in pods_by_note.items():
         subject = "" if len(names) == len(members) else f"{join_names(names)}: "
-        lines.append(f"! {subject}{sanitize(note)}")
+        lines.append(_format_sentence(f"{subject}{note}", WARNING))
     return lines
 
 
 def _format_members(members: Sequence[Member], view: ClusterView) -> str:
     nodes = {node.name: node for node in view.nodes}
 
-    def format_node(member: Member) -> str:
+    def format_node(member: Member) -> Text:
         node = nodes.get(member.pod.node)
-        return (member.pod.node or "-") + (" (cordoned)" if node is not None and node.unschedulable else "")
+        cordon = " (cordoned)" if node is not None and node.unschedulable else ""
+        return member.pod.node or "-", Styled(cordon, TextStyle.WARNING)
 
     def format_pod_age(member: Member) -> str:
         return "-" if member.pod.created_at is None else format_age(view.timestamp - member.pod.created_at)
 
+    def format_connections(member: Member) -> str:
+        return _format_optional(member.report.connections)
+
     return format_table(
         members,
-        TextColumn("MEMBER", lambda member: member.pod.name),
-        TextColumn("ROLE", lambda member: member.report.mode.label),
+        TextColumn("MEMBER", lambda member: Styled(member.pod.name, TextStyle.STRONG)),
+        TextColumn("ROLE", lambda member: Styled(member.report.mode.label, get_role_style(member))),
         TextColumn("ID", lambda member: _format_optional(member.myid), align_right=True),
         TextColumn("NODE", format_node),
         TextColumn("READY", _format_readiness),
         TextColumn("ZXID", lambda member: _format_optional(member.report.zxid)),
-        TextColumn("LAG", lambda member: _format_optional(member.lag), align_right=True),
-        TextColumn("CONNS", lambda member: _format_optional(member.report.connections), align_right=True),
-        TextColumn("RST", lambda member: str(member.pod.restarts), align_right=True),
-        TextColumn("AGE", format_pod_age),
+        TextColumn("LAG", lambda member: _format_deviation(member.lag), align_right=True),
+        TextColumn("CONNS", format_connections, align_right=True, is_minor=True),
+        TextColumn("RST", lambda member: _format_deviation(member.pod.restarts), align_right=True),
+        TextColumn("AGE", format_pod_age, is_minor=True),
+        width=get_styled_width(sys.stdout),
     )
 
 
-def _format_readiness(member: Member) -> str:
+def _format_readiness(member: Member) -> Text:
     if member.pod.ready:
         return "yes"
-    return "no" if member.pod.status == "Running" else member.pod.status
+    return Styled("no" if member.pod.status == "Running" else member.pod.status, TextStyle.WARNING)
+
+
+def _format_deviation(number: int | None) -> Styled:
+    """Format a figure that is 0 on a healthy member."""
+    return Styled(_format_optional(number), TextStyle.WARNING if number else TextStyle.PLAIN)
 
 
 def _format_optional(value: object | None) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from zktui.cli.handlers.document import format_document
+from zktui.cli.handlers.document import format_for_stdout
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
 from zktui.cli.handlers.status_json import build_problem_document
 from zktui.cli.handlers.status_text import format_problems
@@ -66,10 +66,10 @@ def format_overview(overview: UnfinishedOverview, timestamp: float, view: Cluste
     blocks = [f"context {sanitize(overview.context.name)}"]
     blocks += [format_unfinished_drill(drill) for drill in overview.drills]
     for run in overview.runs:
-        blocks.append(format_document(build_unfinished_document(run, timestamp, view)))
+        blocks.append(format_for_stdout(build_unfinished_document(run, timestamp, view)))
     for journal_run in overview.journal_runs:
         document = build_journaled_document(journal_run, timestamp, can_forget=not journal_run.in_this_cluster)
-        blocks.append(format_document(document))
+        blocks.append(format_for_stdout(document))
     blocks += [_format_remote_drill(drill) for drill in overview.drills_elsewhere]
     blocks += [format_problems([rollout]) for rollout in overview.rollouts.values()]
 

@@ -513,6 +513,10 @@ class DisruptionBudget(Struct, frozen=True):
         """Whether the disruption controller has observed this generation. Until then, every eviction is rejected."""
         return self.observed_generation >= self.generation
 
+    @property
+    def allows_eviction(self) -> bool:
+        return self.is_current and self.disruptions_allowed > 0
+
     def describe_allowed(self) -> str:
         """Return the allowed disruptions as `0 disruptions` or `1 disruption`."""
         noun = "disruption" if self.disruptions_allowed == 1 else "disruptions"

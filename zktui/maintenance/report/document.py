@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime
 
 from zktui.core.kube.unstructured import get_nested, get_objects, get_string, get_strings
+from zktui.maintenance.model.styles import get_status_style
 from zktui.maintenance.report.blind_spots import describe_remote_parts, describe_unwatched, format_coverage_caveat
 from zktui.maintenance.report.brief import build_results_section, build_unusual_section, describe_work
 from zktui.maintenance.report.cells import EMPTY_CELL, describe_events, strip_session_counts, to_time_cell
@@ -43,7 +44,6 @@ from zktui.util.document import (
 )
 from zktui.util.text import format_duration, summarize_names
 
-_STATUS_STYLES = {"done": TextStyle.GOOD, "failed": TextStyle.BAD}
 _MAX_UNWATCHED_ROWS = 3
 _OTHER_OUTAGE_LABELS = {BELOW_MAJORITY: "Other loss of quorum", LEADERLESS: "Other loss of leader"}
 
@@ -93,11 +93,9 @@ def _format_headline(report: RunReport) -> Styled:
     else:
         message = strip_session_counts(report.message)
 
-    if report.outcome.is_degraded:
-        return Styled(message, TextStyle.BAD)
-    if report.in_progress:
+    if report.in_progress and not report.outcome.is_degraded:
         return Styled(message, TextStyle.STRONG)
-    return Styled(message, _STATUS_STYLES.get(report.status, TextStyle.WARNING))
+    return Styled(message, get_status_style(report.status, is_degraded=report.outcome.is_degraded))
 
 
 def list_report_names(report: RunReport) -> tuple[list[str], list[str]]:

@@ -10,6 +10,7 @@ from zktui.maintenance.report.model import RunReport
 from zktui.util.document import BULLET, WARNING, Block, Command, Fields, Hint, Paragraph, Table, Text, to_raw_text
 from zktui.util.text import sanitize
 
+VERBOSE_HINT = "To see every section, add --verbose."
 _MARKUP_PATTERN = re.compile(r"([\\`*_\[\]<>|#~&!])")
 
 
@@ -22,7 +23,7 @@ def to_markdown(report: RunReport, *, verbose: bool = True) -> str:
         for _, blocks in groupby(section.blocks, type):  # consecutive paragraphs form one list
             chunks.append("\n".join(line for block in blocks for line in _render_block(block)))
     if not verbose:
-        chunks.append("To see every section, add --verbose.")
+        chunks.append(VERBOSE_HINT)
     return "\n\n".join(chunks) + "\n"
 
 

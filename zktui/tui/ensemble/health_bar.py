@@ -5,9 +5,11 @@ from __future__ import annotations
 from textual.content import Content
 
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
+from zktui.core.zookeeper.styles import get_quorum_style
 from zktui.tui.support.app_access import NO_NAMES
 from zktui.tui.support.text import Span, measure_width, sanitize
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.document import STYLE_TONES
 from zktui.tui.widgets.status_line import PART_GAP, StatusLine, StatusPart, layout_line
 from zktui.util.short_names import ShortNames
 
@@ -17,13 +19,14 @@ MAX_NAME_WIDTH = 32
 
 def get_health_mark(quorum: QuorumStatus) -> tuple[str, Tone]:
     """Return the symbol and tone for an ensemble's health."""
+    tone = STYLE_TONES[get_quorum_style(quorum)]
     match quorum.health:
         case QuorumHealth.QUORUM:
-            return ("●", Tone.SAFE) if quorum.failure_tolerance else ("▲", Tone.WAITING)
+            return ("●" if quorum.failure_tolerance else "▲"), tone
         case QuorumHealth.NO_QUORUM:
-            return "✗", Tone.BLOCKED
+            return "✗", tone
         case QuorumHealth.UNKNOWN:
-            return "?", Tone.WAITING
+            return "?", tone
 
 
 def format_voter_count(quorum: QuorumStatus) -> str:

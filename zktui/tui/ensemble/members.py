@@ -17,6 +17,7 @@ from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.load.history import LoadHistory
 from zktui.core.load.model import NO_LOAD, EnsembleLoad, MemberLoad
 from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.core.zookeeper.styles import get_role_style
 from zktui.core.zookeeper.types import Member, MemberReport, ServerMode
 from zktui.tui.ensemble.load_format import (
     NO_VALUE,
@@ -30,6 +31,7 @@ from zktui.tui.ensemble.pdb import build_tolerance_span, find_budget_problem
 from zktui.tui.support.text import Span, measure_width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
+from zktui.tui.widgets.document import STYLE_TONES
 from zktui.tui.widgets.pane import GridPane
 from zktui.tui.widgets.status_line import StatusBar, StatusLine, StatusPart
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
@@ -37,14 +39,14 @@ from zktui.util.short_names import COMPACT_WIDTH
 from zktui.util.text import format_age
 
 ROLE_MARKS = {
-    ServerMode.LEADER: ("★", Tone.LEADER),
-    ServerMode.FOLLOWER: ("●", Tone.SAFE),
-    ServerMode.OBSERVER: ("○", Tone.SAFE),
-    ServerMode.STANDALONE: ("●", Tone.SAFE),
-    ServerMode.READ_ONLY: ("◌", Tone.WAITING),
-    ServerMode.LOOKING: ("◌", Tone.WAITING),
-    ServerMode.UNREACHABLE: ("✗", Tone.BLOCKED),
-    ServerMode.UNKNOWN: ("?", Tone.DIM),
+    ServerMode.LEADER: "★",
+    ServerMode.FOLLOWER: "●",
+    ServerMode.OBSERVER: "○",
+    ServerMode.STANDALONE: "●",
+    ServerMode.READ_ONLY: "◌",
+    ServerMode.LOOKING: "◌",
+    ServerMode.UNREACHABLE: "✗",
+    ServerMode.UNKNOWN: "?",
 }
 PANE_KEY = Span("1 ", Tone.KEY)
 RECENT_EXIT_SECONDS = 3600.0
@@ -55,10 +57,10 @@ _TITLE_MARGIN = 6
 
 def build_role_span(member: Member, now: float) -> Span:
     """Format the member's role with its mark, or with a question mark if the report is stale."""
-    mark, tone = ("✗", Tone.BLOCKED) if member.report.separate else ROLE_MARKS[member.role]
+    mark = "✗" if member.report.separate else ROLE_MARKS[member.role]
     if not is_report_current(member.report, now):
         return Span(f"? {member.role.label}", Tone.STALE)
-    return Span(f"{mark} {member.role.label}", tone)
+    return Span(f"{mark} {member.role.label}", STYLE_TONES[get_role_style(member)])
 
 
 def is_report_current(report: MemberReport, now: float) -> bool:

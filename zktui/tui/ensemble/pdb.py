@@ -47,11 +47,7 @@ def build_allowed_span(budget: DisruptionBudget, stale: bool) -> Span:
     text = str(budget.disruptions_allowed).rjust(len(str(budget.expected_pods)))
     if stale:
         return Span(text, Tone.STALE)
-    return Span(text, Tone.SAFE if allows_eviction(budget) else Tone.WAITING)
-
-
-def allows_eviction(budget: DisruptionBudget) -> bool:
-    return budget.is_current and budget.disruptions_allowed > 0
+    return Span(text, Tone.SAFE if budget.allows_eviction else Tone.WAITING)
 
 
 def build_tolerance_span(ensemble: EnsembleView) -> Span:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.unit.cli.handlers.samples import make_log_line
+from tests.unit.cli.terminals import YELLOW, list_colored, measure_longest_line, strip_colors, use_terminal
 from zktui.cli.handlers.incident import IncidentRequest, run_incident
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import MemberDetail, ServerMode
@@ -69,11 +70,24 @@ async def test_summary_ends_on_the_screen_of_a_terminal(world, tmp_path, capsys,
     summary = (await print_incident(world, tmp_path, capsys)).partition("\n\n")[0].splitlines()
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
     monkeypatch.setenv("LINES", str(rows))
+    monkeypatch.setenv("NO_COLOR", "1")
 
     printed = (await print_incident(world, tmp_path, capsys)).splitlines()
     assert printed[0].startswith("Timeline")
     assert sorted(printed[-len(summary) :]) == sorted(summary)
     assert summary[0] in printed[-(rows - 1) :]
+
+
+async def test_terminal_gets_colored_problems_and_ends_with_the_whole_headline(world, tmp_path, capsys, monkeypatch):
+    piped = await print_incident(world, tmp_path, capsys)
+    use_terminal(monkeypatch, columns=70)
+    monkeypatch.setenv("LINES", "6")
+
+    printed = await print_incident(world, tmp_path, capsys)
+    assert any("fsync" in words for words in list_colored(printed, YELLOW))
+    assert measure_longest_line(printed) <= 70
+    assert sorted(strip_colors(printed).split()) == sorted(piped.split())
+    assert " ".join(strip_colors(printed).split()).endswith(piped.splitlines()[0])
 
 
 async def test_json_output_lists_events_and_unreadable_logs(

@@ -7,6 +7,7 @@ import json
 import os
 import random
 import signal
+import sys
 from pathlib import Path
 
 import pytest
@@ -14,8 +15,9 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.waiting import wait_until
-from zktui.cli.handlers.log_format import TextFormatter, should_use_color
+from zktui.cli.handlers.log_format import TextFormatter
 from zktui.cli.handlers.logs import LogsRequest, run_logs
+from zktui.cli.styled_text import should_use_color
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.logs.log_buffer import LogCursor, LogLine
 from zktui.core.logs.parser import LogLevel
@@ -253,11 +255,11 @@ async def test_follow_exits_silently_when_stdout_is_closed(
 def test_color_requires_tty_and_respects_no_color(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.delenv("NO_COLOR", raising=False)
-    assert not should_use_color()
+    assert not should_use_color(sys.stdout)
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
-    assert should_use_color()
+    assert should_use_color(sys.stdout)
     monkeypatch.setenv("NO_COLOR", "1")
-    assert not should_use_color()
+    assert not should_use_color(sys.stdout)
 
 
 def test_formatter_highlights_matches_and_sanitizes_text() -> None:

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from zktui.cli.handlers.document import format_document
-from zktui.cli.handlers.output import warn
+from zktui.cli.handlers.document import format_for_stdout, warn_with_document
+from zktui.cli.handlers.output import echo, warn
 from zktui.cli.handlers.znode.context import CommandContext, get_exit_code
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError
 from zktui.util.errors import EXIT_BLOCKED, EXIT_OK, BlockedError
@@ -113,14 +113,15 @@ class _TerminalFrontend:
         if not ctx.out.json and (plan_only or presentation.question):
             unprotected = self._confirmation.unprotected
             document = build_plan_document(plan, _MAX_SHOWN, unprotected=unprotected, list_changes=plan_only)
-            _write_lines(ctx, f"Plan: {sanitize(format_title(plan.edit))}\n{format_document(document)}")
+            _write_lines(ctx, f"Plan: {sanitize(format_title(plan.edit))}\n{format_for_stdout(document)}")
             return
 
         wants_document = ctx.out.json and (plan_only or presentation.json_plan_always)
         if wants_document and (fields := presentation.json_fields(plan)) is not None:
             ctx.out.write_json({**fields, **_build_plan_fields(plan)})
-        if not plan_only and (warnings := format_document(build_warnings_document(plan, _MAX_SHOWN))):
-            warn(warnings)
+        warnings = build_warnings_document(plan, _MAX_SHOWN)
+        if not plan_only and any(section.blocks for section in warnings):
+            warn_with_document(warnings)
 
     def confirm(self, plan: EditPlan) -> bool:
         question = self._presentation.question
@@ -207,9 +208,9 @@ def _report_outcome(
     report = build_result_report(plan, outcome, _MAX_SHOWN, undo_command=undo_command, note=presentation.get_note())
     ctx.out.flush(final=True)
     if not report.is_complete:
-        warn(format_document(report.document))
+        warn_with_document(report.document)
     elif not ctx.out.json:
-        _write_lines(ctx, format_document(report.document))
+        _write_lines(ctx, format_for_stdout(report.document))
 
     if outcome.error is None and plan.edit.undoes is not None and count_unrestored(plan, outcome):
         warn(sanitize(f"→ To retry: {ctx.format_command('undo', plan.edit.undoes.id)}"))
@@ -218,5 +219,5 @@ def _report_outcome(
 
 
 def _write_lines(ctx: CommandContext, text: str) -> None:
-    for line in text.split("\n"):
-        ctx.out.write_line(line)
+    ctx.out.flush()
+    echo(text)

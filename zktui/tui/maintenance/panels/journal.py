@@ -5,26 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.maintenance.model.styles import get_event_style
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.document import STYLE_TONES
 from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.text import format_time
 
-EVENT_TONES = {
-    JournalKind.FAILED: Tone.BLOCKED,
-    JournalKind.ABORT: Tone.BLOCKED,
-    JournalKind.OVERRIDE: Tone.WAITING,
-    JournalKind.PAUSE: Tone.WAITING,
-    JournalKind.REJOINED: Tone.SAFE,
-    JournalKind.VERIFIED: Tone.SAFE,
-    JournalKind.DONE: Tone.SAFE,
-    JournalKind.GATE: Tone.DIM,
-    JournalKind.BUDGET: Tone.DIM,
-    JournalKind.CORDON: Tone.STRONG,
-    JournalKind.EVICT: Tone.STRONG,
-    JournalKind.EXEC: Tone.STRONG,
-    JournalKind.UNCORDON: Tone.STRONG,
-}
 _SHOWN_ELSEWHERE = (JournalKind.HOLD, JournalKind.TOTALS)
 
 
@@ -42,4 +29,4 @@ def _is_listed(event: JournalEvent, *, verbose: bool) -> bool:
 
 def _build_event_row(event: JournalEvent) -> PageRow:
     time = Span(f" {format_time(event.timestamp)} ", Tone.DIM)
-    return build_row([time], [Span(event.text, EVENT_TONES.get(event.kind, Tone.PLAIN))], shorten=True)
+    return build_row([time], [Span(event.text, STYLE_TONES[get_event_style(event)])], shorten=True)
