@@ -17,8 +17,8 @@ Subparsers = argparse._SubParsersAction  # pyright: ignore[reportPrivateUsage]  
 PLAIN_HELP = "print plain lines without color or animation, for screen readers and slow connections"
 OUTPUT_HELP = "output format (default: text)"
 YES_HELP = "skip the confirmation prompt; safety checks still apply"
-COMMAND_SYNONYMS = {"drain": "maintain", "cordon": "maintain"}
-"""The command to suggest for each of kubectl's words."""
+COMMAND_SYNONYMS = {"drain": "maintain", "cordon": "maintain", "ls": "znode ls"}
+"""The command to suggest for each word of kubectl or zkCli.sh."""
 
 
 class Parser(argparse.ArgumentParser):
@@ -79,7 +79,7 @@ def _describe_unknown_command(name: str, commands: Collection[str]) -> str:
     from difflib import get_close_matches  # noqa: PLC0415  # only an error needs it
 
     meanings = {command: command for command in commands}
-    meanings |= {word: command for word, command in COMMAND_SYNONYMS.items() if command in commands}
+    meanings |= {word: command for word, command in COMMAND_SYNONYMS.items() if command.split()[0] in commands}
     nearest = get_close_matches(name.lower(), meanings, n=1)
     suggestion = f". Did you mean '{meanings[nearest[0]]}'?" if nearest else ""
     return f"unknown command {name!r}{suggestion}"
@@ -128,6 +128,12 @@ def get_subcommands(parser: argparse.ArgumentParser) -> dict[str, Parser]:
         if isinstance(action, Subparsers):
             return dict(action.choices)  # pyright: ignore[reportUnknownArgumentType, reportUnknownMemberType]
     return {}
+
+
+def get_options(parser: argparse.ArgumentParser) -> dict[str, argparse.Action]:
+    """Return the parser's own options, under each of their names."""
+    actions = parser._actions  # pyright: ignore[reportPrivateUsage]  # argparse has no public accessor
+    return {name: action for action in actions for name in action.option_strings}
 
 
 def add_global_flags(parser: Parser, *, top_level: bool = False) -> None:

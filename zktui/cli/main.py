@@ -10,6 +10,8 @@ from collections.abc import Sequence
 from typing import cast
 
 from zktui.cli import registry
+from zktui.cli.arguments import Parser
+from zktui.cli.leading_options import move_leading_options
 from zktui.cli.parser import build_parser, find_candidate_commands, normalize_bool_flags, normalize_help_commands
 from zktui.config.settings import (
     READ_ONLY_REASON_VARIABLE,
@@ -43,9 +45,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _main(argv: Sequence[str]) -> int:
     try:
-        arguments = normalize_bool_flags(normalize_help_commands(argv, _get_program_name()))
-        bare = not {*arguments}.intersection(registry.list_commands())  # help, --version or an unknown command
-        parser = build_parser(_get_program_name(), find_candidate_commands(arguments), bare=bare)
+        parser, arguments = _prepare_parser(argv)
         args = _decode_arguments(parser.parse_args(arguments))
         if sys.platform == "win32":
             raise UsageError("Windows is not supported.", "Install and run zktui in WSL: https://aka.ms/wsl")
@@ -55,7 +55,7 @@ def _main(argv: Sequence[str]) -> int:
 
         return run_with_debug_log(path, describe_invocation(parser, arguments), lambda: _dispatch(args))
     except ZktuiError as error:
-        terminal.write_stderr(f"zktui: {_sanitize(str(error))}\n")
+        _print_error(error)
         return error.exit_code
     except KeyboardInterrupt:
         terminal.write_stderr("zktui: interrupted.\n")
@@ -71,6 +71,23 @@ def _main(argv: Sequence[str]) -> int:
 
         report_crash(error, get_state_dir())
         return EXIT_FAILED
+
+
+def _prepare_parser(argv: Sequence[str]) -> tuple[Parser, Sequence[str]]:
+    """Return the parser for these arguments, and the arguments with kubectl's forms rewritten for it."""
+    arguments = normalize_bool_flags(argv)
+    parser = _build_parser_for(arguments)
+    arguments = move_leading_options(parser, arguments)
+
+    with_help_flags = normalize_help_commands(arguments, _get_program_name())
+    if with_help_flags != arguments:
+        return _build_parser_for(with_help_flags), with_help_flags
+    return parser, arguments
+
+
+def _build_parser_for(arguments: Sequence[str]) -> Parser:
+    bare = not {*arguments}.intersection(registry.list_commands())  # help, --version or an unknown command
+    return build_parser(_get_program_name(), find_candidate_commands(arguments), bare=bare)
 
 
 def _get_program_name() -> str:
@@ -106,12 +123,14 @@ def _decode_argument(argument: str) -> str:
     return argument
 
 
-def _sanitize(text: str) -> str:
-    """Remove secrets and control characters from a message, which may quote servers, plugins and files."""
+def _print_error(error: ZktuiError) -> None:
+    """Print the error without secrets and control characters, because it may quote servers, plugins and files."""
+    from zktui.cli.styled_text import format_prose, get_styled_width
     from zktui.util.redact import redact_secrets
     from zktui.util.text import sanitize
 
-    return "\n".join(map(sanitize, redact_secrets(text).split("\n")))
+    text = "\n".join(map(sanitize, redact_secrets(str(error)).split("\n")))
+    terminal.write_stderr(format_prose(f"zktui: {text}", get_styled_width(sys.stderr)) + "\n")
 
 
 def _dispatch(args: argparse.Namespace) -> int:

@@ -88,7 +88,7 @@ def test_commands_in_text_parse(page: Path) -> None:
     "script",
     [
         "zktui drain node-1",
-        "zktui znode ls",
+        "zktui znode get",
         "KUBECONFIG=demo.yaml kubectl zktui status --wide  # a comment",
         "true && zktui maintain node-1 \\\n  --until later | cat",
         "for node in a b; do .venv/bin/zktui maintain $node --hold forever; done",

@@ -48,7 +48,8 @@ def add_flags(parser: Parser) -> None:
 
 
 def _add_read_operations(add: AddOperation) -> None:
-    ls = add("ls", "list a znode's children", "/", "-l /brokers/ids")
+    ls = add("ls", "list a znode's children", "", "-l /brokers/ids", path_metavar="")
+    ls.add_argument("path", metavar="PATH", nargs="?", default="/", help="znode to list (default: /)")
     ls.add_argument("-l", "--long", action="store_true", help="show child count, size, version and modification time")
 
     tree = add("tree", "show a subtree", "/ --depth 2")
