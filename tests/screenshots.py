@@ -158,8 +158,9 @@ async def capture_panes(driver: ScreenshotDriver, _: ClusterConnection) -> None:
     await driver.wait_for_text("jmx_port", "quorum 3/3")
     driver.save_screenshot("znodes")
     await driver.press("4")
-    await driver.wait_for_text("not run")
+    await driver.wait_for_text("Checked ")
     await driver.press("r")
+    await driver.wait_for_text("Checking all")
     await driver.wait_for_text("Checked ")
     if "showing only problems" in read_screen(driver.pilot):
         await driver.press("p")

@@ -28,10 +28,13 @@ def test_checks_pane_runs_filters_and_resizes_by_keys(
     try:
         terminal.wait_for_text("quorum 3/3", "follower")
         terminal.press("4")
-        terminal.wait_for_text("· not run  11 Maintenance", "Not run yet")
-        terminal.press("r")
         if "showing only problems" in terminal.wait_for_text("Checked ", deadline=CLUSTER_DEADLINE):
-            terminal.press("p", "Home")
+            terminal.press("p")
+        terminal.press("End")
+        terminal.wait_for_text("· not run  11 Maintenance")
+        terminal.press("r")
+        terminal.wait_for_text("Checking all chapters")
+        terminal.press("Home")
         screen = terminal.wait_for_text(
             "Checked ", re.compile(r"✓ pass +2 Identity"), without="not run", deadline=CLUSTER_DEADLINE
         )

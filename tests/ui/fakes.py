@@ -273,12 +273,14 @@ class FakeInspector:
     def __init__(self) -> None:
         self.report: CheckReport | None = None
         self.requests: list[tuple[Chapter, ...]] = []
+        self.may_write: list[bool] = []
         self.gate = asyncio.Event()
         """`inspect` blocks while this event is clear."""
         self.gate.set()
 
-    async def inspect(self, ensemble: Ensemble, chapters: Collection[Chapter] = ()) -> CheckReport:
+    async def inspect(self, ensemble: Ensemble, chapters: Collection[Chapter] = (), *, may_write=True) -> CheckReport:
         self.requests.append(tuple(chapters))
+        self.may_write.append(may_write)
         await self.gate.wait()
         return self.report or CheckReport(ensemble.namespace, ensemble.name)
 

@@ -16,6 +16,11 @@ class RunActivity(Struct, frozen=True):
     run: Run | None = None
     others: Activity = NO_ACTIVITY
 
+    def is_changing(self, namespace: str) -> bool:
+        """Return whether any process has a run in progress, or a rollout in this namespace."""
+        has_own_run = self.run is not None and not self.run.status.has_ended
+        return has_own_run or self.others.is_changing(namespace)
+
     def combine(self) -> Activity:
         run = self.run
         if run is None or run.status.has_ended:

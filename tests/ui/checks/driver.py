@@ -33,10 +33,9 @@ async def open_checks_pane(pilot: Pilot[None]) -> None:
 async def run_checks_in_pane(
     pilot: Pilot[None], world: FakeWorld, report: CheckReport = sample_reports.MIXED_REPORT
 ) -> None:
-    """Open the pane and run all checks, with `report` as their result. Then list all of them, from the top."""
+    """Open the pane, which runs the checks, with `report` as their result. Then list all of them, from the top."""
     world.inspector.report = report
     await open_checks_pane(pilot)
-    await pilot.press("r")
     await wait_until(pilot, lambda: bool(get_pane(pilot).results) and not is_checking(pilot))
     if "showing only problems" in read_screen(pilot):
         await pilot.press("p", "home")

@@ -1,7 +1,8 @@
-"""Tests for the checks pane: running checks on demand, the age of results, and the details of the selected check."""
+"""Tests for the checks pane: running checks, the age of results, and the details of the selected check."""
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -13,12 +14,14 @@ from tests.ui.checks.driver import get_pane, is_checking, open_checks_pane, read
 from tests.ui.fakes import FakeWorld
 from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.unit.operations.checks.builders import make_healthy_inventory
+from zktui.core.diagnosis.facts import Activity, Maintenance, RolloutLease
+from zktui.monitoring.other_runs import RunScanner
 from zktui.operations.checks.model import Chapter, CheckReport, CheckResult
 from zktui.operations.checks.runner import run_checks
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.checks import rows as check_rows
-from zktui.tui.checks.pane import ChecksGrid
+from zktui.tui.checks.pane import UNASKED_CHAPTERS, ChecksGrid
 from zktui.tui.screens.help import HelpScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.page import Page
@@ -36,16 +39,62 @@ def list_row_uids(pilot: Pilot[None]) -> list[str]:
 
 @pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("size", [WIDE, NARROW, LARGE])
-async def test_checks_do_not_run_until_requested(world: FakeWorld, session: Session, size: tuple[int, int]) -> None:
+async def test_read_only_checks_run_once_when_the_pane_first_opens(world, session, size):
+    world.inspector.gate.clear()
     async with ZktuiApp(session).run_test(size=size) as pilot:
+        await wait_for_paint(pilot)
+        assert world.inspector.requests == []
         await open_checks_pane(pilot)
+        await wait_until(pilot, lambda: "… running" in read_screen(pilot))
         text = read_screen(pilot)
-        assert get_pane(pilot).results == {}
         assert list_row_uids(pilot) == [check_rows.get_heading_uid(chapter) for chapter in Chapter]
         assert "3/3" in text.splitlines()[0]
         for chapter in ("1 Deploy", "2 Identity"):
             assert chapter in text
+
+        world.inspector.gate.set()
+        await wait_until(pilot, lambda: not is_checking(pilot))
+        await pilot.press("1", "4")
+        await wait_for_paint(pilot)
+        (chapters,) = world.inspector.requests
+        assert set(Chapter) - set(chapters) == {Chapter.MAINTENANCE}
+        assert world.inspector.may_write == [False]
+
+
+OTHER_RUN = Maintenance(run_id="r7", namespace="default", owner="ana@laptop", is_active=True)
+
+
+@pytest.mark.parametrize(
+    "activity", [Activity(runs=(OTHER_RUN,)), Activity(rollouts={"default": RolloutLease(owner="ana@laptop")})]
+)
+async def test_unasked_checks_wait_for_the_end_of_a_run(world, session, monkeypatch, activity):
+    found = asyncio.Event()
+
+    async def scan(scanner):
+        await found.wait()
+        scanner.activity = activity
+
+    monkeypatch.setattr(RunScanner, "scan", scan)
+    async with ZktuiApp(session).run_test(size=WIDE) as pilot:
+        await open_checks_pane(pilot)
+        found.set()
+        await wait_until(pilot, lambda: "in progress" in read_status(pilot))
         assert world.inspector.requests == []
+
+        get_main_screen(pilot)._run_scanner.activity = Activity()
+        await wait_until(pilot, lambda: world.inspector.requests == [UNASKED_CHAPTERS])
+
+
+async def test_request_during_the_unasked_checks_follows_them(world, session):
+    world.inspector.gate.clear()
+    async with ZktuiApp(session).run_test(size=WIDE) as pilot:
+        await open_checks_pane(pilot)
+        await wait_until(pilot, lambda: is_checking(pilot))
+        await pilot.press("r")
+        assert world.inspector.requests == [UNASKED_CHAPTERS]
+        world.inspector.gate.set()
+        await wait_until(pilot, lambda: Chapter.MAINTENANCE in get_pane(pilot).results)
+        assert world.inspector.requests == [UNASKED_CHAPTERS, ()]
 
 
 @pytest.mark.sweep(keep=1)
@@ -53,7 +102,8 @@ async def test_checks_do_not_run_until_requested(world: FakeWorld, session: Sess
 async def test_every_result_has_symbol_and_label(world: FakeWorld, session: Session, size: tuple[int, int]) -> None:
     async with ZktuiApp(session).run_test(size=size) as pilot:
         await run_checks_in_pane(pilot, world)
-        assert world.inspector.requests == [()]
+        await pilot.press("r")
+        await wait_until(pilot, lambda: Chapter.MAINTENANCE in get_pane(pilot).results)
         rows = {row.uid: [cell.text for cell in row.cells] for row in get_pane(pilot).query_one(ChecksGrid).rows}
         assert rows["identity.hostname"][:2] == ["✓ pass", f"  {sample_reports.IDENTITY[0].title}"]
         assert rows["identity.myid"][0] == "✗ fail"
@@ -96,13 +146,13 @@ async def test_untrusted_text_is_escaped(world: FakeWorld, session: Session) -> 
 
 async def test_running_checks_show_elapsed_time_and_do_not_block_keys(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
+        await run_checks_in_pane(pilot, world, sample_reports.PASSING_REPORT)
+        world.inspector.requests.clear()
         world.inspector.gate.clear()
-        world.inspector.report = sample_reports.MIXED_REPORT
-        await open_checks_pane(pilot)
         await pilot.press("r")
         await wait_until(pilot, lambda: "0s" in read_status(pilot))
-        await pilot.press("r", "c", "down", "down")
-        assert get_pane(pilot).query_one(ChecksGrid).cursor_uid == "chapter 3"
+        await pilot.press("r", "c", "down")
+        assert get_pane(pilot).query_one(ChecksGrid).cursor_uid == "chapter 2"
         assert world.inspector.requests == [()], "only one inspection runs at a time"
         world.clock.advance(7)
         get_app(pilot).painter.paint(world.store.rebuild_view())
@@ -170,8 +220,10 @@ async def test_reason_is_shown_when_all_results_are_unknown(world: FakeWorld, se
 async def test_first_run_opens_on_the_worst_problem_and_later_ones_keep_the_view(world, session):
     world.inspector.report = sample_reports.MIXED_REPORT
     async with ZktuiApp(session).run_test(size=NARROW) as pilot:
+        world.inspector.gate.clear()
         await open_checks_pane(pilot)
-        await pilot.press("end", "r")
+        await pilot.press("end")
+        world.inspector.gate.set()
         await wait_until(pilot, lambda: "▸ ✗ fail" in read_screen(pilot))
         assert get_pane(pilot).selected_check.code == "identity.myid"
         assert "identity.hostname" not in list_row_uids(pilot)
@@ -190,6 +242,7 @@ async def test_filter_and_hide_passing_checks(world: FakeWorld, session: Session
         await wait_until(pilot, lambda: "identity.hostname" not in list_row_uids(pilot))
         assert list_row_uids(pilot) == [
             *("chapter 2", "identity.myid", "chapter 3", "discovery.publish-not-ready", "chapter 7", "logging.level"),
+            "chapter 11",
         ]
         assert read_status(pilot) != status, "the status line says that rows are hidden"
         await pilot.press("p", "slash", *"identity", "enter")
@@ -202,6 +255,8 @@ async def test_hiding_passing_checks_shows_hint_when_all_pass(world: FakeWorld, 
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await run_checks_in_pane(pilot, world, sample_reports.PASSING_REPORT)
         await pilot.press("p")
+        assert list_row_uids(pilot) == ["chapter 11"], "a chapter that has not run is not known to pass"
+        await pilot.press("r")
         await wait_until(pilot, lambda: list_row_uids(pilot) == [])
         assert "Press p" in read_screen(pilot)
         assert read_details(pilot) == ""
@@ -259,9 +314,9 @@ async def test_each_ensemble_has_its_own_results(world: FakeWorld, session: Sess
         assert get_pane(pilot).results
         other = FakeWorld(world.clock, "other")
         other.set_ensemble()
-        get_pane(pilot).show(other.store.get_view().ensembles[0])
+        get_pane(pilot).show(other.store.get_view().ensembles[0], has_run=True)
         assert not get_pane(pilot).results
-        get_pane(pilot).show(world.store.get_view().ensembles[0])
+        get_pane(pilot).show(world.store.get_view().ensembles[0], has_run=True)
         assert get_pane(pilot).results
 
 

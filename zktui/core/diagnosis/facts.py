@@ -81,6 +81,12 @@ class Activity(Struct, frozen=True, kw_only=True):
     def unfinished_runs(self) -> tuple[Maintenance, ...]:
         return tuple(run for run in self.runs if not run.is_active)
 
+    def is_changing(self, namespace: str) -> bool:
+        """Return whether a run is in progress, or a rollout in this namespace."""
+        lease = self.rollouts.get(namespace)
+        is_rolling = lease is not None and bool(lease.owner)
+        return is_rolling or bool(self.active_runs or self.taken_down or self.restarting)
+
 
 NO_ACTIVITY = Activity()
 

@@ -65,9 +65,7 @@ def may_have_looked_for_long(member: Member, facts: Facts) -> bool:
 
 def is_being_changed(facts: Facts) -> bool:
     """Return whether a run or a rollout is in progress, whoever has started it."""
-    activity = facts.activity
-    lease = activity.rollouts.get(facts.ensemble.namespace)
-    if activity.active_runs or activity.taken_down or activity.restarting or (lease is not None and lease.owner):
+    if facts.activity.is_changing(facts.ensemble.namespace):
         return True
     if any(_is_rolling(group.statefulset) for group in facts.ensemble.parts):
         return True

@@ -24,14 +24,16 @@ ProgressCallback = Callable[[Ensemble, str], None]
 
 
 class EnsembleInspector(Protocol):
-    async def inspect(self, ensemble: Ensemble, chapters: Collection[Chapter] = ()) -> CheckReport:
+    async def inspect(
+        self, ensemble: Ensemble, chapters: Collection[Chapter] = (), *, may_write: bool = True
+    ) -> CheckReport:
         """Run the checks of these chapters, or of all chapters if none is given.
 
         This never raises. Anything unknown is UNKNOWN with a reason, and checks that were not run are in
         `CheckReport.skipped`.
 
-        Nothing is changed unless SANITY is given explicitly. Its write check creates a znode through each member and
-        deletes it again.
+        Nothing is changed unless SANITY is given explicitly, with `may_write`. Its write check creates a znode through
+        each member and deletes it again.
         """
         ...
 
@@ -49,14 +51,21 @@ class CheckService:
         self._reviewer = reviewer
         self._read_only = read_only
 
-    async def inspect(self, ensemble: Ensemble, chapters: Collection[Chapter] = ()) -> CheckReport:
-        (report,) = await self.inspect_all((ensemble,), chapters, lambda _ensemble, _step: None)
+    async def inspect(
+        self, ensemble: Ensemble, chapters: Collection[Chapter] = (), *, may_write: bool = True
+    ) -> CheckReport:
+        (report,) = await self.inspect_all((ensemble,), chapters, lambda _ensemble, _step: None, may_write=may_write)
         return report
 
     async def inspect_all(
-        self, ensembles: Sequence[Ensemble], chapters: Collection[Chapter], on_progress: ProgressCallback
+        self,
+        ensembles: Sequence[Ensemble],
+        chapters: Collection[Chapter],
+        on_progress: ProgressCallback,
+        *,
+        may_write: bool = True,
     ) -> list[CheckReport]:
-        writes = Chapter.SANITY in chapters and not self._read_only
+        writes = Chapter.SANITY in chapters and may_write and not self._read_only
         reviews = not chapters or Chapter.MAINTENANCE in chapters
         measures_health = reviews or not HEALTH_CHAPTERS.isdisjoint(chapters)
         collect = partial(

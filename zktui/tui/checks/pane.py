@@ -1,8 +1,8 @@
-"""The checks pane, which runs the checks on demand and shows their list beside the details of the selected one."""
+"""The checks pane, which runs the checks and shows their list beside the details of the selected one."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from functools import partial
 from typing import ClassVar, Self
 
@@ -32,6 +32,8 @@ from zktui.util.text import format_age
 
 SIDE_BY_SIDE_MIN_WIDTH = 110
 """The width in columns from which the list and the details are side by side instead of stacked."""
+UNASKED_CHAPTERS = tuple(chapter for chapter in Chapter if chapter is not Chapter.MAINTENANCE)
+"""The chapters that run when the pane first opens. The review of a maintenance reaches into other ensembles."""
 
 
 class ActiveCheckRun(Struct, frozen=True):
@@ -41,10 +43,20 @@ class ActiveCheckRun(Struct, frozen=True):
     chapters: tuple[Chapter, ...]
     """The chapters being checked. Empty means all."""
     started_at: float
+    is_unasked: bool
+
+    @property
+    def scope(self) -> str:
+        if self.is_unasked:
+            return f"chapters {int(self.chapters[0])} to {int(self.chapters[-1])}"
+        return f"chapter {int(self.chapters[0])}" if len(self.chapters) == 1 else "all chapters"
 
 
 class ChecksPane(CancelOnRemoveMixin, Horizontal):
-    """Runs checks on request in a background worker, and keeps the results for each ensemble."""
+    """Runs checks in a background worker, and keeps the results for each ensemble.
+
+    The first time that it shows an ensemble, it runs the read-only checks unasked, as soon as no run is in progress.
+    """
 
     ERROR_SUBJECT = "The checks pane"
     ERROR_HINT = "Press r to run the checks again."
@@ -80,7 +92,12 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         self._read_only = session.settings.read_only
         self._view: EnsembleView | None = None
         self._results: dict[EnsembleKey, rows.ChapterResults] = {}
+        self._has_run: bool | None = None
+        self._started_keys: set[EnsembleKey] = set()
+        """The ensembles whose checks were started or asked for, whatever came of it."""
         self._active_run: ActiveCheckRun | None = None
+        self._next_request: Callable[[], None] | None = None
+        """Starts what the user has asked for while the unasked checks were running."""
         self._show_passed = True
         self._grid = ChecksGrid(rows.TABLE.columns, empty_message="No problems found. Press p to show all checks.")
         self._page = Page()
@@ -97,6 +114,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
 
     def focus(self, scroll_visible: bool = True) -> Self:
         self._focus_target.focus(scroll_visible)
+        self.call_later(self._start_unasked_checks)  # Later, because the palette goes on to ask for its own.
         self._paint()
         return self
 
@@ -115,18 +133,32 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         """The results for the displayed ensemble."""
         return self._results.get(self._view.key, {}) if self._view is not None else {}
 
-    def show(self, view: EnsembleView | None) -> None:
-        """Display this ensemble, or none for None. Each call also refreshes the ages of the results."""
+    def show(self, view: EnsembleView | None, *, has_run: bool | None) -> None:
+        """Display this ensemble, or none for None. Each call also refreshes the ages of the results.
+
+        `has_run` is whether a maintenance or an operation is in progress, or None if that is not known yet.
+        """
         self._view = view
+        self._has_run = has_run
         if self.display:
+            self._start_unasked_checks()
             self._paint()
+
+    @property
+    def _running_chapters(self) -> Collection[Chapter]:
+        """The chapters that are being checked for the displayed ensemble."""
+        active_run = self._active_run
+        if active_run is None or self._view is None or active_run.key != self._view.key:
+            return ()
+        return active_run.chapters or tuple(Chapter)
 
     def _paint(self) -> None:
         if not self.is_mounted:
             return
         now = self._clock.now()
         results = self.results
-        self._grid.set_rows(rows.build_list_rows(results, now, show_passed=self._show_passed or not results))
+        list_rows = rows.build_list_rows(results, now, running=self._running_chapters, show_passed=self._show_passed)
+        self._grid.set_rows(list_rows)
 
         title = [Span("4 ", Tone.KEY), "Checks"]
         is_wide = not self.has_class("-narrow")
@@ -142,14 +174,16 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         active_run = self._active_run
         results = self.results
         if active_run is not None:
-            scope = f"chapter {int(active_run.chapters[0])}" if len(active_run.chapters) == 1 else "all chapters"
-            if self._view is None or active_run.key != self._view.key:
+            scope = active_run.scope
+            if not self._running_chapters:
                 scope += f" of {active_run.key.name}"
             return _to_status_line(f"Checking {scope}… {format_age(now - active_run.started_at)}", Tone.WAITING)
 
         reason = rows.all_unknown_reason(results)
         if reason:
             return _to_status_line(f"? All results unknown: {reason}", Tone.BLOCKED)
+        if not results and self._has_run:
+            return _to_status_line("A run is in progress. Press r to check anyway.", Tone.WAITING)
         if not results:
             return _to_status_line("Not run yet. Press r to run all checks (read-only).", Tone.DIM)
         oldest_age = now - min(outcome.at for outcome in results.values())
@@ -162,7 +196,8 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         skipped = self._selected_skipped
         outcome = self.results.get(chapter) if chapter is not None else None
 
-        if chapter is None or self._view is None:
+        is_awaited = outcome is None and chapter in self._running_chapters
+        if chapter is None or self._view is None or is_awaited:
             document = ()
         elif check is not None:
             document = build_check_document(check)
@@ -211,25 +246,43 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
     # -- running checks
 
     def run_checks(self, chapters: Collection[Chapter] = ()) -> None:
-        """Run the checks of these chapters, or of all if none is given. Do nothing while a run is in progress.
+        """Run the checks of these chapters, or of all if none is given.
 
         Ask for confirmation first if the checks would write.
         """
+        if self._view is None:
+            return
+        self._started_keys.add(self._view.key)
+        request = partial(self._request_checks, self._view, chapters)
         if Chapter.SANITY not in chapters or self._read_only:
-            self._start_worker(chapters)
+            request()
             return
         from zktui.tui.widgets.confirm import ConfirmScreen  # noqa: PLC0415  # keeps the first paint fast
 
         message = "Creates one ephemeral znode through each member, reads it through the others, then deletes it."
         dialog = ConfirmScreen("Run the write check?", [build_row("", [Span(message, Tone.STRONG)])], "run it")
-        get_app(self).push_screen(dialog, lambda confirmed: self._start_worker(chapters) if confirmed else None)
+        get_app(self).push_screen(dialog, lambda confirmed: request() if confirmed else None)
 
-    def _start_worker(self, chapters: Collection[Chapter]) -> None:
-        if self._active_run is not None or self._view is None:
+    def _request_checks(self, view: EnsembleView, chapters: Collection[Chapter]) -> None:
+        """Start the checks, now or after the unasked ones. Do nothing while an earlier request is running."""
+        if self._active_run is None:
+            self._start_worker(view, chapters, is_unasked=False)
+        elif self._active_run.is_unasked:
+            self._next_request = partial(self._request_checks, view, chapters)
+
+    def _start_unasked_checks(self) -> None:
+        view = self._view
+        if view is None or view.key in self._started_keys:
             return
+        is_open = self.display and self.screen.is_active
+        if is_open and self._has_run is False and self._active_run is None:
+            self._started_keys.add(view.key)
+            self._start_worker(view, UNASKED_CHAPTERS, is_unasked=True)
 
-        self._active_run = ActiveCheckRun(self._view.key, tuple(chapters), self._clock.now())
-        self.run_worker(partial(self._inspect, self._view, self._active_run), name="checks", exclusive=True)
+    def _start_worker(self, view: EnsembleView, chapters: Collection[Chapter], *, is_unasked: bool) -> None:
+        self._active_run = ActiveCheckRun(view.key, tuple(chapters), self._clock.now(), is_unasked)
+        self._next_request = None
+        self.run_worker(partial(self._inspect, view, self._active_run), name="checks")
         if len(chapters) == 1:
             self._show_passed = True  # Otherwise the chapter may not be listed at all.
         self._paint()
@@ -239,17 +292,21 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
 
     async def _inspect(self, view: EnsembleView, active_run: ActiveCheckRun) -> None:
         try:
-            report = await self._session.inspector.inspect(view.ensemble, active_run.chapters)
+            report = await self._session.inspector.inspect(
+                view.ensemble, active_run.chapters, may_write=not active_run.is_unasked
+            )
             previous = self._results.get(active_run.key, {})
             self._results[active_run.key] = rows.merge_report(previous, report, active_run.chapters, self._clock.now())
         finally:
             self._active_run = None
 
-        is_first_full_run = not active_run.chapters and len(previous) < len(Chapter)
+        is_first_full_run = len(previous) < len(UNASKED_CHAPTERS) <= len(active_run.chapters or Chapter)
         if is_first_full_run:
             self._open_on_problems()
         self._paint()
         self.refresh_bindings()
+        if self._next_request is not None:
+            self._next_request()
 
     def _open_on_problems(self) -> None:
         """After the first run of all checks, hide those that pass, and select the worst of the others."""

@@ -97,7 +97,9 @@ def get_heading_uid(chapter: Chapter) -> str:
     return f"chapter {int(chapter)}"
 
 
-def build_list_rows(results: ChapterResults, now: float, *, show_passed: bool = True) -> list[TableRow]:
+def build_list_rows(
+    results: ChapterResults, now: float, *, running: Collection[Chapter], show_passed: bool
+) -> list[TableRow]:
     """Return a heading for each chapter, followed by its checks. Passing checks need `show_passed`."""
     rows: list[TableRow] = []
     for chapter in Chapter:
@@ -105,17 +107,17 @@ def build_list_rows(results: ChapterResults, now: float, *, show_passed: bool = 
         checks = outcome.checks if outcome is not None else ()
         visible = [check for check in checks if show_passed or check.result is not CheckResult.PASS]
 
-        if show_passed or visible:
-            rows.append(_build_heading_row(chapter, outcome, now))
+        if show_passed or visible or outcome is None:
+            rows.append(_build_heading_row(chapter, outcome, now, is_running=chapter in running))
             rows += [_build_check_row(check) for check in visible]
         if show_passed and outcome is not None:
             rows += [_build_skipped_row(skipped) for skipped in outcome.skipped]
     return rows
 
 
-def _build_heading_row(chapter: Chapter, outcome: ChapterOutcome | None, now: float) -> TableRow:
+def _build_heading_row(chapter: Chapter, outcome: ChapterOutcome | None, now: float, *, is_running: bool) -> TableRow:
     if outcome is None:
-        result = Span("· not run", Tone.DIM)
+        result = Span("… running", Tone.WAITING) if is_running else Span("· not run", Tone.DIM)
         age = None
     elif outcome.result is None:
         result = Span("– skipped" if outcome.skipped else "– none", Tone.DIM)

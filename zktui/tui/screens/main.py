@@ -295,8 +295,15 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             stale_since = describe_znodes_stale_since(view, ensemble, first_seen) if ensemble else ""
             self._znode_pane.show(ensemble, stale_since)
         with self._checks_pane.catch_errors("show"):
-            self._checks_pane.show(ensemble)
+            self._checks_pane.show(ensemble, has_run=self._has_run(ensemble))
         self._update_lesson()
+
+    def _has_run(self, ensemble: EnsembleView | None) -> bool | None:
+        """Return whether any process is changing the cluster, or None if that is not known yet."""
+        if ensemble is None or not self._first_scan_done:
+            return None
+        has_operation = self._operation_runner.active_run is not None
+        return has_operation or self._diagnosis.activity.is_changing(ensemble.key.namespace)
 
     def on_screen_suspend(self) -> None:
         self._update_lesson()
@@ -378,11 +385,11 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     async def _scan_unfinished_runs(self) -> None:
         """Show the unfinished runs that the first scan finds, unless another screen is open by then."""
         await self._run_scanner.scan()
-        self.refresh_bindings()
-        self._paint(self._painter.view)
         if not self._first_scan_done and self._run_scanner.activity.unfinished_runs and self.is_current:
             self.action_unfinished()
         self._first_scan_done = True
+        self.refresh_bindings()
+        self._paint(self._painter.view)
 
     def _warn_of_unfinished_drills(self) -> None:
         """Warn once, at startup, of interrupted storage drills, which may be why a StatefulSet is missing."""
