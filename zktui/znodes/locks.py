@@ -9,16 +9,12 @@ from itertools import takewhile
 from typing import NamedTuple
 
 from zktui.core.interfaces import BrowserError, Znode
-from zktui.core.zookeeper.types import Stat
 from zktui.znodes.paths import get_basename, get_parent_path, join_path
-from zktui.znodes.reader import ZnodeReader
+from zktui.znodes.reader import MAX_AUTO_LIST, ZnodeReader
 from zktui.znodes.sequence import parse_sequence_number, sort_by_sequence
 from zktui.znodes.stat import get_owner_session
 
-MAX_QUEUE_LENGTH = 1_000
-"""The most children for which the order of a lock's queue is shown."""
 MAX_NAMED = 3
-_QUEUE_NAME_PATTERN = re.compile(r"lock|latch|elect|leader|mutex|semaphore|barrier|lease", re.IGNORECASE)
 _ELECTION_NAME_PATTERN = re.compile(r"(?<![a-z])(?:leader|election)", re.IGNORECASE)
 _MARKER_PATTERN = re.compile(r"(__(?:r?lock|READ|WRIT)__|(?<![^-])(?:lock|latch|lease)-)-?\d{1,10}$")
 """Matches what a recipe writes before the counter."""
@@ -94,30 +90,14 @@ def _capitalize(text: str) -> str:
 
 async def _read_queue(reader: ZnodeReader, znode: Znode, child_names: Sequence[str]) -> _Queue:
     is_entry = bool(get_owner_session(znode.stat)) and parse_sequence_number(get_basename(znode.path)) is not None
-    if is_entry:
-        path = get_parent_path(znode.path)
-        parent = await reader.stat(path)
-        return _Queue(path, await _list_entries(reader, path, parent.stat))
-    if _may_be_queue(znode, child_names):
-        return _Queue(znode.path, await _list_entries(reader, znode.path, znode.stat, known_names=child_names))
-    return _Queue(znode.path, ())
+    if not is_entry:
+        return _Queue(znode.path, sort_by_sequence(child_names))
 
-
-def _may_be_queue(znode: Znode, child_names: Sequence[str]) -> bool:
-    if not znode.stat.num_children:
-        return False
-    has_sequential_child = bool(sort_by_sequence(child_names[:MAX_QUEUE_LENGTH]))
-    return has_sequential_child or _QUEUE_NAME_PATTERN.search(get_basename(znode.path)) is not None
-
-
-async def _list_entries(reader: ZnodeReader, path: str, stat: Stat, known_names: Sequence[str] = ()) -> list[str]:
-    """Return the names of the sequential children in order, or none if there are too many children."""
-    if stat.num_children > MAX_QUEUE_LENGTH:
-        return []
-    if known_names:
-        return sort_by_sequence(known_names)
-    children = await reader.get_children(path)
-    return sort_by_sequence(children.names)
+    parent = await reader.stat(get_parent_path(znode.path))
+    if parent.stat.num_children > MAX_AUTO_LIST:
+        return _Queue(parent.path, ())
+    siblings = await reader.get_children(parent.path)
+    return _Queue(parent.path, sort_by_sequence(siblings.names))
 
 
 async def _find_layout(reader: ZnodeReader, queue: _Queue, first: Znode) -> _Layout:

@@ -82,9 +82,7 @@ class OwnerResolver:
                 self._clients |= {hex(client.session): client.address for client in reply.value if client.session}
 
 
-async def explain_znode(
-    reader: ZnodeReader, owners: OwnerResolver, znode: Znode, names: Sequence[str] = ()
-) -> list[str]:
+async def explain_znode(reader: ZnodeReader, owners: OwnerResolver, znode: Znode, names: Sequence[str]) -> list[str]:
     """Return lines on a znode's purpose, its owner and any waiting clients. `names` are its children, if known."""
     text = await _extract_text(znode)
     lines: list[str | None] = [describe_known_znode(znode.path, text)]

@@ -13,6 +13,8 @@ from zktui.core.zookeeper.types import ServerMode, ZnodeChildren
 from zktui.util.concurrency import spawn_task
 
 T = TypeVar("T")
+MAX_AUTO_LIST = 10_000
+"""The number of children above which a znode is listed only on the user's request."""
 
 
 def rank_pods(view: EnsembleView) -> tuple[Pod, ...]:

@@ -62,12 +62,17 @@ async def test_lock_names_holder_and_waiters_in_order(
     world.client_addresses = {"zk-0": {"0xa": "10.2.0.1:7", "0xb": "10.9.9.9:7"}}
     paths = (f"{lock}/a-lock-0000000003", f"{lock}/b-lock-0000000001=me", f"{lock}/c-lock-0000000002=[red]worker")
     async with open_znode_pane(world, session, *paths, size=(160, 20)) as (driver, pilot):
-        await driver.press(pilot, "down", "right")
-        assert "10.9.9.9:7; 2 waiting: [red]worker, pod default/zk-0" in driver.read_screen()
+        for key in ("down", "right"):  # with the branch closed, and then open
+            await driver.press(pilot, key)
+            assert "10.9.9.9:7; 2 waiting: [red]worker, pod default/zk-0" in driver.read_screen()
         await driver.press(pilot, "right")
         assert driver.tree.cursor == f"{lock}/a-lock-0000000003"
         assert "Ephemeral: session 0xa of pod default/zk-0" in driver.read_screen()
         assert "behind 2: lock held by 10.9.9.9:7" in driver.read_screen()
+
+        del world.znodes.data[f"{lock}/b-lock-0000000001"]
+        await driver.press(pilot, "up", "r")
+        assert "held by [red]worker; 1 waiting" in driver.read_screen(), "the deleted holder is still in the tree"
 
 
 @pytest.mark.parametrize(

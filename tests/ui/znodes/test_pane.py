@@ -66,13 +66,33 @@ async def test_null_data_is_distinguished_from_empty(world: FakeWorld, session: 
     world.znodes.data |= {"/empty": b"", "/null": None}
     async with open_znode_pane(world, session) as (driver, pilot):
         await driver.press(pilot, "down")
-        assert (driver.get_title("data"), driver.read_notice()) == ("/empty · v0 · 0 B", "No data: 0 bytes.")
+        assert driver.get_title("data") == "/empty · v0 · 0 B"
+        assert driver.read_notice().startswith("No data: 0 bytes.\n")
         await driver.press(pilot, "down")
-        assert (driver.get_title("data"), driver.read_notice()) == ("/null · v0 · null", "No data (null).")
+        assert driver.get_title("data") == "/null · v0 · null"
+        assert driver.read_notice().startswith("No data (null).\n")
         await driver.press(pilot, "s")
         assert any(
             row.split() == ["dataLength", "0", "B,", "no", "data", "(null)"] for row in read_lines(driver.data_view)
         )
+
+
+async def test_znode_without_data_shows_its_times_acl_and_current_children(world, session):
+    async with open_znode_pane(world, session, "/jobs/[red]a", "/jobs/b") as (driver, pilot):
+        await driver.press(pilot, "down")
+        _, created, modified, *rest = [row.split() for row in read_lines(driver.data_view) if row]
+        assert (created[0], modified[0]) == ("Created", "Modified")
+        assert rest == [["ACL", "world:anyone:cdrwa"], ["Children", "2"], ["[red]a"], ["b"]]
+
+        driver.pane._controller._reload_details()
+        await driver.wait_for_idle(pilot)
+        assert world.znodes.listed_paths == ["/", "/jobs"], "children that have not changed are listed once"
+
+        world.znodes.put("/jobs/c")
+        for _ in range(2):
+            driver.pane.recheck()
+            await driver.wait_for_idle(pilot)
+        assert driver.read_notice().split()[-5:] == ["3", "[red]a", "b", "▎", "c"]
 
 
 async def test_s_toggles_stat(world: FakeWorld, session: Session) -> None:
@@ -93,6 +113,7 @@ async def test_long_child_list_is_counted_and_listed_only_on_request(
     async with open_znode_pane(world, session, *(f"/queue/item-{n}" for n in range(6))) as (driver, pilot):
         await driver.press(pilot, "down", "right")
         assert driver.read_rows()[2] == "    6 children: ⏎ to list all, g to go to one"
+        assert driver.read_notice().split()[-2:] == ["Children", "6"]
         assert world.znodes.listed_paths == ["/"]
         await driver.press(pilot, "down", "enter")
         assert world.znodes.listed_paths == ["/", "/queue"]
@@ -150,7 +171,7 @@ async def test_error_is_shown_in_tree_and_r_retries(world: FakeWorld, session: S
         world.znodes.errors.clear()
         await driver.press(pilot, "r")
         assert driver.read_rows()[2] == "    ▸ ids (2)"
-        assert driver.read_notice() == "No data: 0 bytes."
+        assert driver.read_notice().startswith("No data: 0 bytes.\n")
 
 
 async def test_refresh_shows_changes_and_keeps_cursor_on_its_znode(world: FakeWorld, session: Session) -> None:

@@ -196,7 +196,7 @@ async def test_binary_value_is_edited_as_hex(browser_factory, memory, monkeypatc
 async def test_built_in_editor_is_used_when_external_editor_is_missing(browser_factory, memory, monkeypatch):
     monkeypatch.setenv("VISUAL", "no-such-editor")
     async with browser_factory("/app/one") as type_keys:
-        await type_keys("E", "Edit one")
+        await type_keys("E", "Edit /app/one")
         await type_keys("ti", "tired")
         await type_keys("^s", "+tired")
         await type_keys("y", "Wrote")

@@ -4,16 +4,20 @@ from __future__ import annotations
 
 from typing import ClassVar
 
+from textual import events
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 from textual.widgets import TextArea
 
 from zktui.tui.support.app_access import compose_top_line
+from zktui.tui.support.text import elide_middle, sanitize
 from zktui.tui.widgets.discard_edit import confirm_discard
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import Pane
+
+TITLE_OVERHEAD = len("┏━ Edit  ━┓")
 
 
 class EditorScreen(ErrorBoundaryMixin, ModalScreen[str]):
@@ -27,11 +31,12 @@ class EditorScreen(ErrorBoundaryMixin, ModalScreen[str]):
     ]
     DEFAULT_CSS = "EditorScreen { background: $background; }"
 
-    def __init__(self, text: str, name: str) -> None:
+    def __init__(self, text: str, path: str) -> None:
         super().__init__()
         self._text = text
-        self._subject = name
+        self._path = path
         self._area = TextArea(text, compact=True)
+        self._pane = Pane(self._area)
         self._unedited = self._area.text  # The editor makes line endings uniform.
 
     @property
@@ -39,11 +44,13 @@ class EditorScreen(ErrorBoundaryMixin, ModalScreen[str]):
         return self._area.text != self._unedited
 
     def compose(self) -> ComposeResult:
-        pane = Pane(self._area)
-        pane.set_title_spans(f"Edit {self._subject}")
         yield from compose_top_line(self)
-        yield pane
+        yield self._pane
         yield KeyBar()
+
+    def on_resize(self, event: events.Resize) -> None:
+        path = elide_middle(sanitize(self._path), event.size.width - TITLE_OVERHEAD)
+        self._pane.set_title_spans(f"Edit {path}")
 
     def action_done(self) -> None:
         self.dismiss(self._area.text)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import shlex
 import shutil
 import tempfile
@@ -19,6 +20,7 @@ MAX_EDITED_BYTES = 64 << 20
 """Above the limit for a value, because the text may be decompressed or indented."""
 _MAX_BUILTIN_LINES = 10_000
 _MAX_BUILTIN_CHARS = 500_000
+_MAX_FILE_NAME_BYTES = 200
 
 
 def get_editor_command() -> list[str]:
@@ -45,15 +47,25 @@ def opens_quickly(text: str) -> bool:
     return is_short or bool(get_editor_command())
 
 
-async def edit_text(app: App[object], text: str, name: str) -> str:
-    """Open the text in an editor and return the result, or the original text on failure. Call this from a worker."""
+def _build_file_name(path: str) -> str:
+    """Keep the end of a long path, because editors choose their syntax by the extension."""
+    name = re.sub(r"[^\w.-]+", "_", path)
+    tail = name.encode()[-_MAX_FILE_NAME_BYTES:].decode(errors="ignore")
+    return tail.lstrip("._") or "value"
+
+
+async def edit_text(app: App[object], text: str, path: str) -> str:
+    """Open the text in an editor and return the result, or the original text on failure. Call this from a worker.
+
+    The znode's `path` is the title of the built-in editor. Another editor shows it in the name of its file.
+    """
     if not get_editor_command():
         from zktui.tui.widgets.builtin_editor import EditorScreen  # noqa: PLC0415  # rarely needed
 
-        return await app.push_screen_wait(EditorScreen(text, name))
+        return await app.push_screen_wait(EditorScreen(text, path))
 
     with tempfile.TemporaryDirectory(prefix="zktui-") as folder:
-        file = Path(folder) / (name.lstrip(".")[-100:] or "value")
+        file = Path(folder) / _build_file_name(path)
         await asyncio.to_thread(file.write_text, text, "utf-8", "surrogateescape", newline="")
         ending = await run_in_terminal(app, [*get_editor_command(), str(file)])
         if ending.code:

@@ -9,18 +9,17 @@ from collections.abc import Callable, Coroutine, Iterable, Sequence
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import BrowserError, Znode
-from zktui.core.zookeeper.types import Stat
+from zktui.core.zookeeper.types import Stat, ZnodeChildren
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.watch import BranchWatcher
 from zktui.util.concurrency import spawn_task
+from zktui.util.structs import replace
 from zktui.znodes.owners import OwnerResolver, explain_znode
 from zktui.znodes.paths import get_basename, get_parent_path, join_path
-from zktui.znodes.reader import ZnodeReader
+from zktui.znodes.reader import MAX_AUTO_LIST, ZnodeReader
 from zktui.znodes.routing import SessionRoute, SessionRouter
 from zktui.znodes.tree_model import Branch, BranchState
 
-MAX_AUTO_LIST = 10_000
-"""The number of children above which a znode is listed only on the user's request."""
 MAX_BACKGROUND_READS = 2
 """The limit on concurrent background reads. It keeps a session's third thread free for the selected znode."""
 RELIST_BACKOFF_FACTOR = 20
@@ -38,8 +37,9 @@ VALUE_CACHE_BYTES = 8 << 20
 class BrowserController:
     """Fills the model of a `ZnodeTree`. Reads run in the background, and `is_busy` is true until all have finished.
 
-    `on_data(path, result)` receives the selected znode, or the error that prevented reading it. `on_details` then
-    receives further information about that znode. `on_error` receives any internal error that ended a read.
+    `on_data(path, result)` receives the selected znode, or the error that prevented reading it. `on_children`
+    and `on_details` then receive the names of its children, and further information about it. `on_error` receives any
+    internal error that ended a read.
     """
 
     def __init__(
@@ -49,6 +49,7 @@ class BrowserController:
         on_data: Callable[[str, Znode | BrowserError], None],
         on_error: Callable[[Exception], object],
         owners: OwnerResolver,
+        on_children: Callable[[str, Sequence[str]], None],
         on_details: Callable[[str, Sequence[str]], None],
         router: SessionRouter,
     ) -> None:
@@ -58,6 +59,7 @@ class BrowserController:
         self._tree = tree
         self._on_data = on_data
         self._owners = owners
+        self._on_children = on_children
         self._on_details = on_details
         self._watcher = BranchWatcher(router, self._on_watch_events, on_error)
         self._recheck_count = 0
@@ -66,6 +68,11 @@ class BrowserController:
         self._data_task: asyncio.Task[None] | None = None
         self._selected = ""
         """The path of the znode whose data is shown or being read."""
+        self._last_listing: ZnodeChildren | None = None
+        """The children of the last znode that was selected while its branch was closed."""
+        self._has_old_details = False
+        """Whether the selected znode's stat has changed since its details were read."""
+        self._details_task: asyncio.Task[None] | None = None
         self._values: OrderedDict[str, Znode] = OrderedDict()
         self._deleted_at: dict[str, float] = {}
         """The deleted znodes that are still visible, with the time at which each deletion was noticed."""
@@ -87,6 +94,7 @@ class BrowserController:
             self.stop()
             self._started = False
             self._selected = ""
+            self._last_listing = None
             for cache in (self._values, self._deleted_at, self._relist_after, self._stale, self._denied):
                 cache.clear()
             self._tree.clear()
@@ -129,8 +137,9 @@ class BrowserController:
 
     def select(self, path: str) -> None:
         """Select a znode and read its data, cancelling the read for the previous selection."""
-        if self._data_task is not None:
-            self._data_task.cancel()
+        for task in (self._data_task, self._details_task):
+            if task is not None:
+                task.cancel()
         self._selected = path
         self._data_task = self._start_task(self._read_data(path))
 
@@ -159,10 +168,11 @@ class BrowserController:
             paths = {path for path in paths if path in unwatched or not self._watcher.is_watched(path)}
         self.check_stats(paths)
 
-        znode = self._values.get(self._selected)
-        is_owner_due = self._recheck_count % OWNER_RECHECK_EVERY == 0
-        if is_owner_due and znode is not None and self._selected not in self._deleted_at:
-            self._start_task(self._load_details(znode))  # a lock's waiters can change while its znode does not
+        # A lock's waiters can change while the znode of one of its entries does not.
+        is_due = self._has_old_details or self._recheck_count % OWNER_RECHECK_EVERY == 0
+        is_reading = self._details_task is not None and not self._details_task.done()
+        if is_due and not is_reading and self._selected not in self._deleted_at:
+            self._reload_details()
 
     def _on_watch_events(self, paths: set[str]) -> None:
         """Handle the server's notification that these paths were changed, created or deleted."""
@@ -239,8 +249,8 @@ class BrowserController:
             branch.update(BranchState.FAILED, error=error.reason)
         else:
             self._tree.set_stat(path, stat)
-            if path == self._selected and (znode := self._values.get(path)) is not None:
-                self._start_task(self._load_details(znode))  # The children may be the entries of a lock.
+            if path == self._selected:
+                self._reload_details()  # The children may be the entries of a lock.
         self._tree.sync_with_model()
 
     async def _fill_branch(self, path: str, branch: Branch, *, unlimited: bool) -> Stat:
@@ -272,18 +282,44 @@ class BrowserController:
         self._cache_value(znode)
         self._tree.set_stat(path, znode.stat)
         self._on_data(path, znode)
-        await self._load_details(znode)
+        if path == self._selected:
+            self._reload_details()
+
+    def _reload_details(self) -> None:
+        if self._details_task is not None:
+            self._details_task.cancel()
+        self._has_old_details = False
+        if (znode := self._values.get(self._selected)) is not None:
+            self._details_task = self._start_task(self._load_details(znode))
 
     async def _load_details(self, znode: Znode) -> None:
-        branch = self._tree.model.find_branch(znode.path)
         async with self._read_slots:
-            lines = await explain_znode(self._reader, self._owners, znode, branch.names if branch else ())
+            names = await self._read_child_names(znode)
+            self._on_children(znode.path, names)
+            lines = await explain_znode(self._reader, self._owners, znode, names)
         self._on_details(znode.path, lines)
+
+    async def _read_child_names(self, znode: Znode) -> Sequence[str]:
+        """Return the names, or none if they are too many or cannot be read. A listing that is current is reused."""
+        if not 0 < znode.stat.num_children <= MAX_AUTO_LIST:
+            return ()
+        branch = self._tree.model.find_branch(znode.path)
+        if branch is not None and branch.state is BranchState.LISTED and not _needs_relist(branch, znode.stat):
+            return [name for name in branch.names if name not in branch.deleted]
+
+        listing = self._last_listing
+        if listing is None or listing.path != znode.path or listing.stat != znode.stat:
+            try:
+                listing = await self._reader.get_children(znode.path)
+            except BrowserError:
+                return ()
+            self._last_listing = listing
+        return listing.names
 
     async def _check_stat(self, path: str) -> None:
         try:
             async with self._read_slots:
-                stat = (await self._reader.stat(path)).stat
+                current = await self._reader.stat(path)
         except BrowserError as error:
             if error.denied:
                 self._denied.add(path)
@@ -292,6 +328,7 @@ class BrowserController:
                 self._mark_deleted(path)
             return
 
+        stat = current.stat
         self._denied.discard(path)
         self._mark_present(path)
         self._tree.set_stat(path, stat)
@@ -303,9 +340,19 @@ class BrowserController:
             else:
                 self._stale.add(path)
 
-        cached = self._values.get(path)
-        if path == self._selected and (cached is None or cached.stat.mzxid != stat.mzxid):
-            await self._read_data(path)
+        if path == self._selected:
+            await self._update_selected(current)
+
+    async def _update_selected(self, current: Znode) -> None:
+        """Apply a new stat and ACL. The details wait for the next recheck, because a queue can change all the time."""
+        cached = self._values.get(current.path)
+        if cached is None or cached.stat.mzxid != current.stat.mzxid:
+            await self._read_data(current.path)
+        elif cached.stat != current.stat:
+            znode = replace(cached, stat=current.stat, acl=current.acl)
+            self._cache_value(znode)
+            self._on_data(znode.path, znode)
+            self._has_old_details = True
 
     async def _go_to(self, path: str, on_missing: Callable[[str], None]) -> None:
         branch = self._tree.model.root

@@ -30,7 +30,6 @@ from zktui.znodes.edit.operations import Edit
 from zktui.znodes.edit.undo import build_undo_edit
 from zktui.znodes.errors import ChangeRefusedError, ProtectedZnodesError
 from zktui.znodes.fetch import fetch_znode
-from zktui.znodes.paths import get_basename
 from zktui.znodes.progress import DEFAULT_RATE, Progress
 
 T = TypeVar("T")
@@ -128,8 +127,7 @@ class ZnodeEditor:
                 return review.data
 
     async def _open_editor(self, draft: Draft) -> None:
-        file_name = re.sub(r"[^\w.-]+", "_", get_basename(draft.path))
-        draft.text = await edit_text(self._app, draft.text, file_name)
+        draft.text = await edit_text(self._app, draft.text, draft.path)
         if not draft.base.text.endswith("\n"):
             draft.text = draft.text.removesuffix("\n")  # Editors add a final newline that the user did not intend.
 

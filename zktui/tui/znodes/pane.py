@@ -106,6 +106,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
             on_data=self._show_result,
             on_error=self._report_read_error,
             owners=OwnerResolver(session.members, session.cluster),
+            on_children=self._value_pane.show_children,
             on_details=self._value_pane.show_details,
             router=self._router,
         )

@@ -33,6 +33,7 @@ from zktui.znodes.formats.render import (
     DisplayFormat,
     HexRows,
     RenderedValue,
+    build_overview_rows,
     build_stat_rows,
     format_size,
     render_value,
@@ -40,8 +41,8 @@ from zktui.znodes.formats.render import (
 )
 
 _JSON_PART_PATTERN = re.compile(r'(?P<string>"(?:[^"\\]|\\.?)*+"?)|(?P<number>[\w.+-]+)|[^"\w.+-]+')
-STAT_LABEL_WIDTH = 16
-"""The width of a stat row's name, in cells."""
+LABEL_GAP = 2
+"""The cells between the longest name of a document's rows and their values."""
 CHANGE_MARK = "▎"
 """The mark in front of a line that has changed."""
 MAX_MARKED_ROWS = 20_000
@@ -68,6 +69,7 @@ class DataView(VirtualLineView):
         super().__init__(id=id)
         self._rows: Sequence[str | tuple[str, str]] = ()
         self._format = DisplayFormat.TEXT
+        self._label_width = 0
         self._notice: Span | None = None
         self._marked: frozenset[int] = frozenset()
         """The indexes of the rows that are new since the document's previous version."""
@@ -99,12 +101,19 @@ class DataView(VirtualLineView):
         self._update_layout(is_update=False)
 
     def _update_layout(self, is_update: bool) -> None:
-        sample = (self._rows[row] for row in range(min(len(self._rows), WIDTH_SAMPLE_ROWS)))
-        cells = max(map(_measure_row, sample), default=0)
+        sample = [self._rows[row] for row in range(min(len(self._rows), WIDTH_SAMPLE_ROWS))]
+        self._label_width = LABEL_GAP + max((len(row[0]) for row in sample if not isinstance(row, str)), default=0)
+        cells = max(map(self._measure_row, sample), default=0)
         self.set_content_size(cells + 2, len(self._rows) or 1)
         if not is_update:
             self.scroll_to(0, 0, animate=False)
         self.repaint()
+
+    def _measure_row(self, row: str | tuple[str, str]) -> int:
+        if isinstance(row, str):
+            return len(row)
+        _, value = row
+        return self._label_width + len(value)
 
     def get_row_key(self, row: int) -> Hashable | None:
         return row if row < max(1, len(self._rows)) else None
@@ -124,7 +133,7 @@ class DataView(VirtualLineView):
             name, value = line
             return [
                 gutter,
-                Segment(fit_to_width(name, STAT_LABEL_WIDTH), tones[Tone.DIM]),
+                Segment(fit_to_width(name, self._label_width), tones[Tone.DIM]),
                 Segment(sanitize(value), tones[Tone.PLAIN]),
             ]
 
@@ -149,13 +158,6 @@ class DataView(VirtualLineView):
 
     def action_pan(self, delta: int) -> None:
         self.scroll_to(x=self.scroll_offset.x + delta, animate=False)
-
-
-def _measure_row(row: str | tuple[str, str]) -> int:
-    if isinstance(row, str):
-        return len(row)
-    _, value = row
-    return STAT_LABEL_WIDTH + len(value)
 
 
 def _highlight_json(line: str) -> Iterator[Span]:
@@ -198,6 +200,7 @@ class ValuePane(Pane):
         self.path = ""
         """The path of the znode that is shown or being read."""
         self._znode: Znode | None = None
+        self._child_names: Sequence[str] = ()
         self._deleted = False
         self._loading_since = 0.0
         """The time at which the wait for the znode began, or 0 if there is no wait."""
@@ -259,7 +262,9 @@ class ValuePane(Pane):
         is_deleted = isinstance(result, BrowserError) and result.not_found
         if not is_update or is_deleted:
             self.show_details(self.path, ())
+            self._child_names = ()
 
+        previous = self._znode
         self.path = path
         self._loading_since = 0.0
         self._deleted = is_deleted
@@ -269,13 +274,28 @@ class ValuePane(Pane):
             self._znode = last if is_deleted else None
 
         if self._znode is not None:
-            self._paint(is_update=is_update)
+            self._paint_result(self._znode, previous if is_update else None)
         elif isinstance(result, BrowserError):
             suffix = ". Its last value is unknown." if is_deleted else ""
             self.data_view.show_notice(f"⚠ {result.reason}{suffix}", Tone.BLOCKED)
             if result.denied:
                 self.show_details(path, (f"{login_hint} {UNREADABLE_NOT_WATCHED_MESSAGE}",))
         self._update_title()
+
+    def _paint_result(self, znode: Znode, previous: Znode | None) -> None:
+        """Paint a result, unless only its stat has changed, which would lay out a large value again for nothing."""
+        has_same_data = previous is not None and bool(znode.data) and znode.data is previous.data
+        if self.showing_stat or not has_same_data:
+            self._paint(is_update=previous is not None)
+
+    def show_children(self, path: str, names: Sequence[str]) -> None:
+        """Take the names of the znode's children, which are shown if it has no data."""
+        if path != self.path or self._znode is None or self._deleted or tuple(names) == self._child_names:
+            return
+        is_update = bool(self._child_names)
+        self._child_names = tuple(names)
+        if not self._znode.data and not self.showing_stat:
+            self._paint(is_update=is_update)
 
     def show_details(self, path: str, lines: Sequence[str]) -> None:
         """Show additional information about the znode, if it is still the one that is shown."""
@@ -301,10 +321,9 @@ class ValuePane(Pane):
             self.data_view.show_rows(
                 build_stat_rows(self._znode, self._get_timestamp()), DisplayFormat.TEXT, is_update=is_update
             )
-        elif self._znode.data is None:
-            self.data_view.show_notice("No data (null).")
         elif not self._znode.data:
-            self.data_view.show_notice("No data: 0 bytes.")
+            rows = build_overview_rows(self._znode, self._child_names)
+            self.data_view.show_rows(rows, DisplayFormat.TEXT, is_update=is_update)
         else:
             self._show_data(self._znode.data, is_update=is_update)
 
@@ -314,14 +333,13 @@ class ValuePane(Pane):
         if len(data) <= MAX_INLINE_BYTES and is_plain_text(data):
             self._show_document(render(), is_update=is_update)
         else:
-            lay_out = partial(self._lay_out_in_thread, render, is_update=is_update)
+            lay_out = partial(self._lay_out_in_thread, data, render, is_update=is_update)
             self.run_worker(lay_out, name=LAYOUT_WORKER, group=LAYOUT_WORKER, exclusive=True)
 
-    async def _lay_out_in_thread(self, render: Callable[[], RenderedValue], *, is_update: bool) -> None:
+    async def _lay_out_in_thread(self, data: bytes, render: Callable[[], RenderedValue], *, is_update: bool) -> None:
         """Decode and lay out a large value in a thread, so that the UI remains responsive."""
-        znode = self._znode
         rendered = await self._threads.run(render)
-        if self._znode is znode and not self.showing_stat:
+        if self._znode is not None and self._znode.data is data and not self.showing_stat:
             self._show_document(rendered, is_update=is_update)
             self._update_title()
 

@@ -159,7 +159,6 @@ def indent_xml(text: str) -> list[str] | None:
 def build_stat_rows(znode: Znode, now: float) -> list[tuple[str, str]]:
     """Return the (name, value) rows of a stat, named as in zkCli.sh. `now` is in seconds since the epoch."""
     stat = znode.stat
-    first_entry, *other_entries = znode.acl or ("not readable",)
     return [
         ("cZxid", f"{Zxid(stat.czxid)}"),
         ("ctime", format_stat_time(stat.ctime, now)),
@@ -172,9 +171,26 @@ def build_stat_rows(znode: Znode, now: float) -> list[tuple[str, str]]:
         ("ephemeralOwner", format_owner(stat) or _NO_OWNER_LABEL),
         ("dataLength", f"{stat.data_length:,} B{_format_length_note(znode)}"),
         ("numChildren", f"{stat.num_children:,}"),
-        ("acl", first_entry),
-        *(("", entry) for entry in other_entries),
+        *_build_acl_rows("acl", znode),
     ]
+
+
+def build_overview_rows(znode: Znode, child_names: Sequence[str]) -> list[str | tuple[str, str]]:
+    """Return what to show for a znode without data. The times have no age, which would not stay true."""
+    stat = znode.stat
+    return [
+        "No data (null)." if znode.data is None else "No data: 0 bytes.",
+        ("Created", format_stat_time(stat.ctime)),
+        ("Modified", format_stat_time(stat.mtime)),
+        *_build_acl_rows("ACL", znode),
+        ("Children", f"{stat.num_children:,}" if stat.num_children else "none"),
+        *(("", name) for name in child_names),
+    ]
+
+
+def _build_acl_rows(label: str, znode: Znode) -> list[tuple[str, str]]:
+    first_entry, *other_entries = znode.acl or ("not readable",)
+    return [(label, first_entry), *(("", entry) for entry in other_entries)]
 
 
 _NO_OWNER_LABEL = "0x0: persistent, container or TTL"
@@ -188,8 +204,8 @@ def _format_length_note(znode: Znode) -> str:
     return ", truncated for display" if znode.truncated else ""
 
 
-def format_stat_time(millis: int, now: float) -> str:
-    """Format a stat's timestamp in local time, with its zone and its age."""
+def format_stat_time(millis: int, now: float | None = None) -> str:
+    """Format a stat's timestamp in local time, with its zone, and with its age if `now` is given."""
     if millis <= 0:
         return "never (since the beginning)"
     try:
@@ -197,7 +213,8 @@ def format_stat_time(millis: int, now: float) -> str:
     except (ValueError, OverflowError, OSError):
         return f"{millis} ms"
     zone = f" {local_time:%Z}" if local_time.utcoffset() else "Z"
-    return f"{local_time:%Y-%m-%d %H:%M:%S}{zone}, {format_age(now - millis / 1000)} ago"
+    age = "" if now is None else f", {format_age(now - millis / 1000)} ago"
+    return f"{local_time:%Y-%m-%d %H:%M:%S}{zone}{age}"
 
 
 def summarize_znode(znode: Znode, format_label: str) -> list[str]:
