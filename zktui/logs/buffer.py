@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from heapq import merge
 from itertools import compress, filterfalse, takewhile
 from operator import attrgetter
@@ -157,14 +157,13 @@ class LogBuffer:
         self._polls.drop_below(first)
         self._scanned_from = max(self._scanned_from, first)
 
+        hidden = set(() if self.filter.show_polls else polls)
         if not self.filter.is_restrictive:
-            hidden = set(() if self.filter.show_polls else polls)
             folded = [n for n in self._find_foldable(lines, number, head_offsets) if n not in hidden]
             hidden.update(folded)
             selection = _Selection(filterfalse(hidden.__contains__, range(number, self.ring.total)), folded)
         elif not any(head_offsets):
-            matches_line = self.filter.matches_line
-            selection = _Selection([n for n, line in enumerate(lines, number) if matches_line(line)])
+            selection = _Selection(self._select_single_lines(enumerate(lines, number), hidden))
         else:
             selection = self._refilter_from(number)
 
@@ -173,6 +172,11 @@ class LogBuffer:
         self._folded.drop_below(first)
         dropped = self._shown.drop_below(first)
         return RowChange(dropped, len(self) + dropped - rows_before)
+
+    def _select_single_lines(self, numbered: Iterable[tuple[int, LogLine]], hidden: Container[int]) -> list[int]:
+        """Select among events of one line. The filter judges the polls that it can tell by their own text."""
+        matches_line = self.filter.matches_line
+        return [n for n, line in numbered if matches_line(line) and (n not in hidden or is_poll(line.text))]
 
     def _find_foldable(self, lines: Sequence[LogLine], number: int, head_offsets: Sequence[int]) -> list[int]:
         """Return the numbers of the frames to fold. The first line of an event always keeps its row."""
@@ -205,7 +209,7 @@ class LogBuffer:
         return head_offsets, sorted(polls)
 
     def _mark_as_poll(self, number: int) -> None:
-        """Treat a line of an earlier batch as a poll, now that its exception has arrived."""
+        """Treat a line of an earlier batch as a poll, now that the exception has arrived."""
         self._polls.add(number)
         if not self.filter.show_polls:
             self._shown.discard(number)
@@ -238,9 +242,9 @@ class LogBuffer:
         first = self.ring.first
         numbered = self.ring.iter_from(start, stop)
         head_offsets = self._head_offsets.slice(start - first, stop - first)
-        matches_line = self.filter.matches_line
+        hidden = set(() if self.filter.show_polls else self._polls.list_between(start, stop))
         if not any(head_offsets):
-            return _Selection([number for number, line in numbered if matches_line(line)])
+            return _Selection(self._select_single_lines(numbered, hidden))
 
         lines = [line for _, line in numbered]
         heads = [number - offset for number, offset in enumerate(head_offsets, start)]
@@ -250,12 +254,13 @@ class LogBuffer:
                 events[head].append(line)
         passes = {head: self.filter(event) for head, event in events.items()}
 
-        hidden = set(() if self.filter.show_polls else self._polls.list_between(start, stop))
+        singles = ((number, lines[number - start]) for number, head in enumerate(heads, start) if head not in passes)
+        selected_singles = set(self._select_single_lines(singles, hidden))
         foldable = set(self._find_foldable(lines, start, head_offsets))
         rows: list[int] = []
         folded: list[int] = []
-        for number, (line, head) in enumerate(zip(lines, heads, strict=True), start):
-            is_selected = (passes[head] and number not in hidden) if head in passes else matches_line(line)
+        for number, head in enumerate(heads, start):
+            is_selected = (passes[head] and number not in hidden) if head in passes else number in selected_singles
             if not is_selected:
                 continue
             if number in foldable:

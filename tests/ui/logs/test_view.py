@@ -9,6 +9,7 @@ import pytest
 from textual.pilot import Pilot
 from textual.signal import Signal
 
+from tests.ui.helpers import read_screen
 from tests.ui.pane_app import PaneApp, make_log_line, read_lines
 from tests.waiting import wait_until
 from zktui.logs.query import SearchQuery
@@ -35,6 +36,25 @@ class LogViewDriver:
 async def focus_view(driver: LogViewDriver, pilot: Pilot[None]) -> None:
     driver.view.focus()
     await pilot.pause()
+
+
+async def test_scrollbar_appears_at_the_end() -> None:
+    driver = LogViewDriver()
+    async with driver.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
+        driver.view.extend([make_log_line(n) for n in range(100)])
+        await pilot.pause()
+        assert driver.view.vertical_scrollbar.position == driver.view.max_scroll_y > 0
+
+
+async def test_row_that_turns_out_to_be_a_path_test_makes_room_for_the_next() -> None:
+    driver = LogViewDriver()
+    async with driver.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
+        driver.view.extend([make_log_line(0, text="INFO Received connection request /10.0.0.2:5")])
+        await wait_until(lambda: "Received" in read_screen(pilot))
+        failure = "WARN Exception reading or writing challenge: java.io.EOFException"
+        driver.view.extend([make_log_line(1, text=failure), make_log_line(2, text="INFO Snapshotting")])
+        await wait_until(lambda: "Snapshotting" in read_screen(pilot))
+        assert "Received" not in read_screen(pilot)
 
 
 async def test_scrolling_up_stops_following_and_end_resumes() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import random
 
 import pytest
@@ -61,6 +62,57 @@ def test_only_an_empty_election_connection_is_hidden_with_its_stack_trace(level:
     assert get_texts(buffer) == expected
     apply_filter(buffer, LogFilter(level=level, show_polls=True))
     assert len(buffer) == len(StreamFilter(buffer.filter).feed(lines)) == len(lines)
+
+
+def make_request(port, preposition="from "):
+    return make_event(f"Received connection request {preposition}/10.4.0.9:{port}")
+
+
+def make_json_line(message, **fields):
+    return make_line(json.dumps({"level": "INFO", "message": message, **fields}))
+
+
+EMPTY_CONNECTION = make_event(CHALLENGE, "WARN ", "java.io.EOFException: null", *FRAMES)
+PATH_TESTS = {
+    "3.4": [*make_request(51, ""), *make_event(f"{CHALLENGE}: java.io.EOFException", "WARN ")],
+    "3.5": [*make_request(51), *make_event(f"{CHALLENGE}: {{}}", "WARN ", "java.io.EOFException: null", *FRAMES)],
+    "3.6 and later": [*make_request(51), *EMPTY_CONNECTION],
+    "port unification": [
+        *make_request(51),
+        *make_event("Accepted plaintext connection from /10.4.0.9:51"),
+        *EMPTY_CONNECTION,
+    ],
+    "two at once with SASL": [*make_request(51), *make_request(52), *EMPTY_CONNECTION, *EMPTY_CONNECTION],
+    "JSON": [
+        make_json_line("Received connection request from {}", arguments=["/10.4.0.9:51"]),
+        make_json_line(CHALLENGE, stack_trace="java.io.EOFException: null"),
+    ],
+}
+
+
+@pytest.mark.parametrize("query", ["", "connection"])
+@pytest.mark.parametrize("batch_size", [1, 2, 100])
+@pytest.mark.parametrize("name", PATH_TESTS)
+def test_request_of_a_path_test_is_hidden_but_not_that_of_a_peer(name, batch_size, query):
+    request, *rest = PATH_TESTS[name]
+    peer = make_request(50)
+    between = [
+        *make_event("Accepted plaintext connection from /10.4.0.7:49"),
+        *make_event("Received connection request from /10.4.0.9:53", pod="zk-1"),
+    ]
+    refused = [*make_request(54), *make_event(CHALLENGE, "WARN ", "java.io.IOException: Blocked insecure connection")]
+    lines = [*peer, request, *between, *rest, *refused]
+    expected = [line.text for line in (*peer, *between, *refused)]
+    log_filter = LogFilter(SearchQuery(query))
+
+    buffer = LogBuffer(100)
+    buffer.set_filter(log_filter)
+    for start in range(0, len(lines), batch_size):
+        buffer.extend(lines[start : start + batch_size])
+    assert get_texts(buffer) == expected
+    apply_filter(buffer, log_filter, step=batch_size)
+    assert get_texts(buffer) == expected
+    assert [line.text for line in StreamFilter(log_filter).feed(lines)] == expected
 
 
 def test_match_inside_stack_trace_yields_whole_event() -> None:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from zktui.core.logs.events import continues_trace, is_trace_line, starts_trace
 from zktui.core.logs.log_buffer import LogLine
@@ -17,6 +19,11 @@ _ZERO_SESSION_PATTERN = re.compile(r"(?:, session =| sessionid) 0x0\b")
 _CHALLENGE_TEXT = "Exception reading or writing challenge"
 _EOF_TEXT = "java.io.EOFException"
 """With `_CHALLENGE_TEXT`, this marks an empty connection to the election port, as `peer_connections` makes."""
+_REQUEST_TEXT = "Received connection request"
+_PLAINTEXT_TEXT = "Accepted plaintext connection"
+"""With port unification, this follows `_REQUEST_TEXT`."""
+_ADDRESS_PATTERN = re.compile(rf"(?:{_REQUEST_TEXT}|{_PLAINTEXT_TEXT})(?: from)? ([^\s\"]{{0,300}}:\d+)")
+_MAX_OPEN_REQUESTS = 16
 _HANDSHAKE_TEXT = "Unsuccessful handshake with session 0x0"
 """Marks a TCP probe of the TLS port, or zktui's read of its certificate. A real failure logs its reason too."""
 _TRACE_HEAD_PATTERN = re.compile(
@@ -67,12 +74,63 @@ def _is_poll_exception(message: str, exception: str) -> bool:
     return starts_trace(exception) and mentions_own_session(message)
 
 
-class PollTraceFinder:
-    """Finds the polls that are logged with a stack trace. Only the second line tells them from real failures."""
+def _has_candidates(lines: Sequence[LogLine]) -> bool:
+    """Return whether a batch may begin a poll of several lines. One search of all its text is fastest."""
+    text = "\n".join([line.text for line in lines])
+    return "xception" in text or _mentions_election_request(text)
+
+
+def _mentions_election_request(text: str) -> bool:
+    return _REQUEST_TEXT in text or _PLAINTEXT_TEXT in text
+
+
+class _ElectionRequests:
+    """The latest connections to a server's election port, which are logged alike for a peer and for a test.
+
+    A failed challenge names no address. It belongs to the latest connection that has not failed yet.
+    """
 
     def __init__(self) -> None:
-        self._heads: dict[str, tuple[int, str]] = {}
-        """The number and the text of each pod's latest line, by pod UID, if it may start such a trace."""
+        self._line_numbers: dict[str, list[int]] = {}
+        """By the address of the other side, oldest first."""
+
+    def add(self, number: int, text: str) -> None:
+        match = _ADDRESS_PATTERN.search(expand_json(text))
+        if match is None:
+            return
+        address = match[1]
+        if _REQUEST_TEXT in text:
+            self._line_numbers.pop(address, None)
+            self._line_numbers[address] = [number]
+        elif len(self._line_numbers.get(address, ())) == 1:
+            self._line_numbers[address].append(number)
+
+        if len(self._line_numbers) > _MAX_OPEN_REQUESTS:
+            del self._line_numbers[next(iter(self._line_numbers))]
+
+    def take_latest(self) -> list[int]:
+        """Forget the latest connection, and return the numbers of its lines."""
+        if not self._line_numbers:
+            return []
+        _, numbers = self._line_numbers.popitem()
+        return numbers
+
+
+class _TraceHead(NamedTuple):
+    """A message whose exception, in the next line, may show it to be a poll."""
+
+    text: str
+    numbers: list[int]
+    """The numbers of its line, and of the earlier lines about the same connection."""
+
+
+class PollTraceFinder:
+    """Finds the polls that are logged in several lines. Only an exception tells them from real events."""
+
+    def __init__(self) -> None:
+        self._heads: dict[str, _TraceHead] = {}
+        """Each pod's latest line, by pod UID, if it may start such a trace."""
+        self._requests = defaultdict[str, _ElectionRequests](_ElectionRequests)
         self._in_trace: set[str] = set()
         """The UIDs of the pods whose latest line belongs to such a trace."""
 
@@ -80,25 +138,37 @@ class PollTraceFinder:
         """Return the line numbers of such polls in the next batch, including first lines from an earlier batch."""
         found = set[int]()
         is_idle = not self._in_trace and not self._heads
-        if is_idle and not [line for line in lines if "xception" in line.text]:
+        if is_idle and not _has_candidates(lines):
             return found
 
         for number, line in enumerate(lines, first_number):
-            head_number, message = self._heads.pop(line.uid, (0, ""))
-            if message and _is_poll_exception(message, line.text):
-                found |= {head_number, number}
+            head = self._heads.pop(line.uid, None)
+            if head is not None and _is_poll_exception(head.text, line.text):
+                found |= {*head.numbers, number}
                 self._in_trace.add(line.uid)
             elif line.uid in self._in_trace and continues_trace(line.text):
                 found.add(number)
             else:
                 self._in_trace.discard(line.uid)
-                if may_start_poll_trace(line.text):
-                    self._heads[line.uid] = (number, line.text)
+                found.update(self._take_message(number, line))
         return found
+
+    def _take_message(self, number: int, line: LogLine) -> Sequence[int]:
+        """Remember a line that a later one may show to be a poll. Return the earlier lines that this one does."""
+        text = line.text
+        if _mentions_election_request(text):
+            self._requests[line.uid].add(number, text)
+        elif may_start_poll_trace(text):
+            request = self._requests[line.uid].take_latest() if _CHALLENGE_TEXT in text else []
+            self._heads[line.uid] = _TraceHead(text, [*request, number])
+            if request and is_poll(text):  # ZooKeeper 3.4 and JSON layouts have the exception in the same line.
+                return request
+        return ()
 
     def drop(self, lines: Sequence[LogLine]) -> Sequence[LogLine]:
         """Return the next batch without such polls. An event whose first line was already returned stays whole."""
         self._heads.clear()
+        self._requests.clear()
         found = self.find(lines, 0)
         return [line for index, line in enumerate(lines) if index not in found] if found else lines
 

@@ -147,14 +147,19 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         """Append lines, oldest first. They cause one repaint, or none if they are all hidden health checks."""
         old_count = self.buffer.unfiltered_count
         old_folded_count = self.buffer.filtered_count - len(self)
+        old_last_number = self._get_last_line_number()
         delta = self.buffer.extend(lines)
 
         if self.buffer.filtered_count - len(self) != old_folded_count:
             self.repaint()  # a row shows the number of its folded frames
-        if delta.added or delta.dropped:
+        # As many new rows may have come as older ones have turned out to be health checks.
+        if delta.added or delta.dropped or self._get_last_line_number() != old_last_number:
             self._update_viewport(max((len(line.text) for line in lines), default=0), delta)
         elif self.buffer.unfiltered_count != old_count:
             self.post_message(self.Changed())
+
+    def _get_last_line_number(self) -> int | None:
+        return self.buffer.get_line_number(len(self) - 1) if len(self) else None
 
     def insert(self, lines: Sequence[KeyedLine]) -> None:
         """Insert lines in time order, in the background."""

@@ -56,6 +56,11 @@ class LineView(ErrorBoundaryMixin, ScrollView, can_focus=True):
         self._tone_styles.clear()
         self.clear_style_caches()
 
+    def watch_show_vertical_scrollbar(self, is_shown: bool) -> None:
+        """Place the thumb, because Textual moves it only while the scrollbar is shown."""
+        if is_shown:
+            self.vertical_scrollbar.position = self.scroll_y
+
     def clear_style_caches(self) -> None:
         """Drop any cached rendering. Called when the theme or a pseudo class changes."""
 
