@@ -62,11 +62,13 @@ def test_cpu_under_load(small_cluster, other_tools, sources, baseline, page):
         k9s = measure_idle(TerminalProgram([str(k9s)], env), tools.shows_pods, tools.CTRL_C).cpu
     page.add(SECTION, "CPU of the main screen", "%", cpu["checkout"], {"k9s": k9s, baseline: cpu[baseline]})
 
-    program = TerminalProgram(tools.ZKTUI_COMMAND, env, columns=160)
-    program.wait("the members", tools.shows_roles)
-    program.press("H")
-    dashboard = measure_idle(program, lambda screen: "Fsync time" in screen, "q")
-    page.add(SECTION, "CPU of the dashboard", "%", dashboard.cpu, {"k9s": k9s})
+    cpu = defaultdict(list)
+    for version in [*sources] * page.get_rounds(ROUNDS):
+        program = TerminalProgram(tools.ZKTUI_COMMAND, {**env, **build_import_env(sources[version])}, columns=160)
+        program.wait("the members", tools.shows_roles)
+        program.press("H")
+        cpu[version] += measure_idle(program, lambda screen: "Fsync time" in screen, "q").cpu
+    page.add(SECTION, "CPU of the dashboard", "%", cpu["checkout"], {"k9s": k9s, baseline: cpu[baseline]})
 
 
 def test_killed_member_over_slow_link(small_cluster, api, sources, baseline, page, tmp_path):

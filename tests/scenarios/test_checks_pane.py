@@ -30,6 +30,8 @@ def test_checks_pane_runs_filters_and_resizes_by_keys(
         terminal.press("4")
         if "showing only problems" in terminal.wait_for_text("Checked ", deadline=CLUSTER_DEADLINE):
             terminal.press("p")
+        terminal.press("Home")
+        terminal.wait_for_text(re.compile("skipped +Write through each member"))
         terminal.press("End")
         terminal.wait_for_text("· not run  11 Maintenance")
         terminal.press("r")

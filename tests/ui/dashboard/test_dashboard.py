@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 
 import pytest
+from textual.geometry import Size
 
 from tests.ui.fake_load import LoadedMembers
 from tests.ui.helpers import read_screen, wait_for_paint, wait_until
@@ -14,10 +15,12 @@ from tests.ui.pane_app import make_log_line
 from zktui.core.interfaces import Success
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import Pod
-from zktui.core.load.model import EnsembleLoad
+from zktui.core.load.model import EnsembleLoad, MemberLoad
 from zktui.core.zookeeper import own_sessions
 from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp
+from zktui.tui.dashboard.charts import ChartJob, Metric
+from zktui.tui.dashboard.plot import ChartData
 from zktui.tui.ensemble.load_format import build_latency_span, compute_peaks, render_sparkline
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.builtin_editor import EditorScreen
@@ -125,6 +128,33 @@ async def test_dashboard_lists_clients_paths_and_elections(world, harness, monke
         harness.members.requests.clear()
         await harness.run(7)
         assert not harness.members.requests["cons"]
+
+
+async def test_brackets_chart_one_member_at_a_time(harness):
+    async with harness.open(SMALL) as pilot:
+        await pilot.press("H")
+        await harness.see("━ zk-0.*━ zk-2.*↻ restart", "Write latency ms  419  –  –", "600┤")
+        await pilot.press("right_square_bracket")
+        await harness.see("Only ━ zk-0 follower", "Write latency ms  419 ─", "600┤")
+        await pilot.press("right_square_bracket")
+        await harness.see("Only ━ zk-1 leader", "Write latency ms  – ─")
+        assert "600┤" not in read_screen(pilot)
+        await pilot.press("left_square_bracket", "left_square_bracket")
+        await harness.see("\n ━ zk-0.*━ zk-2", "Write latency ms  419  –  –")
+
+
+def test_chart_is_drawn_again_only_if_it_would_look_different():
+    def draw(counts, previous):
+        samples = [EnsembleLoad(2.0 * at, {"a": MemberLoad(znodes=count)}, None) for at, count in enumerate(counts)]
+        data = ChartData(samples=samples, marks=(), colors={"a": "#010203"})
+        return ChartJob(Metric("Znodes", lambda load: load.znodes), data, Size(16, 6), None, previous).run()
+
+    level = [7] * 2000
+    first = draw(level, None)
+    (line,) = [segment for strip in first.lines for segment in strip if segment.style.color is not None]
+    assert (len(line.text), line.style.color.triplet) == (11, (1, 2, 3))
+    assert draw([*level, 7], first) is first
+    assert draw([*level, 9], first).lines != first.lines
 
 
 @pytest.mark.slow

@@ -19,11 +19,21 @@ _MIN_NAME_WIDTH = 4
 
 
 def build_legend(
-    view: ClusterView, ensemble: EnsembleView, colors: Mapping[str, str], names: ShortNames, width: int
+    view: ClusterView,
+    ensemble: EnsembleView,
+    *,
+    colors: Mapping[str, str],
+    is_alone: bool,
+    names: ShortNames,
+    width: int,
 ) -> Content:
-    """List the members with as many of their facts as fit, followed by the signs of the charts."""
+    """List the members with as many of their facts as fit, followed by the signs of the charts.
+
+    `is_alone` says that the user has chosen to see only the member in `colors`.
+    """
+    prefix = Content.styled("Only " if is_alone else "", Tone.WAITING.value)
     signs = Content.styled("  ".join(f"{sign} {kind}" for kind, sign in MARK_SIGNS.items()), Tone.DIM.value)
-    room = width - signs.cell_length - _GAP.cell_length
+    room = width - prefix.cell_length - signs.cell_length - _GAP.cell_length
     name_width = max(_MIN_NAME_WIDTH, room // max(1, len(colors)) - len("━   "))
     facts = {member.pod.name: _list_facts(view, ensemble, member) for member in ensemble.members}
 
@@ -40,7 +50,7 @@ def build_legend(
         members = list_members(fact_count)
         if members.cell_length <= room:
             break
-    return members.pad_right(max(0, room - members.cell_length)) + _GAP + signs
+    return prefix + members.pad_right(max(0, room - members.cell_length)) + _GAP + signs
 
 
 def _list_facts(view: ClusterView, ensemble_view: EnsembleView, member: Member) -> list[str]:

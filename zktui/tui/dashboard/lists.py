@@ -21,7 +21,6 @@ PATH_COLUMNS = (
     TableColumn("writes/s", align_right=True),
     TableColumn("path"),
 )
-"""The kinds of `zktui incident` events that are listed."""
 
 
 def build_note(text: str, tone: Tone = Tone.DIM) -> PageRow:

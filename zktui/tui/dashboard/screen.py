@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+from collections.abc import Mapping
 from itertools import cycle
 from typing import ClassVar
 
@@ -11,6 +12,7 @@ from textual import events
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Container
+from textual.content import Content
 from textual.screen import Screen
 from textual.widgets import Static
 
@@ -19,13 +21,14 @@ from zktui.core.load.history import LoadHistory, Mark
 from zktui.core.load.model import EnsembleLoad
 from zktui.readers.load.monitor import LoadMonitor
 from zktui.session import Session
-from zktui.tui.dashboard.charts import METRICS, Chart
+from zktui.tui.dashboard.charts import METRICS, Chart, ChartJob
 from zktui.tui.dashboard.clients import ClientsPane
 from zktui.tui.dashboard.legend import build_legend
 from zktui.tui.dashboard.lists import EventsPane, PathsPane
 from zktui.tui.dashboard.plot import ChartData
 from zktui.tui.support.app_access import compose_top_line, get_app, get_short_names
 from zktui.tui.support.repaint import Painter
+from zktui.tui.support.textual_internals import render_only_changed_lines
 from zktui.tui.support.theme import DARK_MEMBER_COLORS, LIGHT_MEMBER_COLORS
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
@@ -46,6 +49,8 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("right,l", "turn_page(1)", "More charts", key_display="→", priority=True),
         Binding("left,h", "turn_page(-1)", "Previous charts", show=False, priority=True),
+        Binding("left_square_bracket", "cycle_member(-1)", "One member", key_display="[ ]"),
+        Binding("right_square_bracket", "cycle_member(1)", "Next member", show=False),
         Binding("s", "sort_clients", "Sort clients"),
         Binding("r", "reload", "Refresh"),
         Binding("escape,H", "dismiss", "Back", key_display="esc"),
@@ -69,6 +74,7 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
 
     def __init__(self, session: Session, painter: Painter, monitor: LoadMonitor, history: LoadHistory) -> None:
         super().__init__()
+        render_only_changed_lines(self)
         self._painter = painter
         self._monitor = monitor
         self._load_history = history
@@ -80,6 +86,9 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
         self._page_number = 0
         self._member_names: set[str] = set()
         """Every member that was seen, so that the colors stay while a pod is missing."""
+        self._shown_alone: str | None = None
+        """The only member in the charts, or None for all."""
+        self._shown_legend = Content()
         self._shown_sample: EnsembleLoad | None = None
         self._listed_mark = self._find_logged_mark(painter.view.at)
         self._charts_due = asyncio.Event()
@@ -109,10 +118,7 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
             return
 
         self._member_names |= {member.pod.name for member in history.ensemble.members}
-        legend = build_legend(
-            view, history.ensemble, colors=self._assign_colors(), names=get_short_names(self), width=self.size.width - 2
-        )
-        self._legend.update(legend, layout=False)
+        self._paint_legend(view)
         self._clients.update()
         if history.samples[-1] is not self._shown_sample:
             self._shown_sample = history.samples[-1]
@@ -122,12 +128,27 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
             self._event_list.reload()
         self._charts_due.set()
 
+    def _paint_legend(self, view: ClusterView) -> None:
+        legend = build_legend(
+            view,
+            self._load_history.ensemble,
+            colors=self._assign_colors(),
+            is_alone=self._shown_alone is not None,
+            names=get_short_names(self),
+            width=self.size.width - 2,
+        )
+        if not legend.is_same(self._shown_legend):
+            self._shown_legend = legend
+            self._legend.update(legend, layout=False)
+
     def _find_logged_mark(self, now: float) -> Mark | None:
         return next((mark for mark in reversed(self._load_history.marks) if now - mark.at >= LOG_DELAY), None)
 
     def _assign_colors(self) -> dict[str, str]:
+        """Return the color of each member that the charts show. A member keeps its color when it is shown alone."""
         palette = DARK_MEMBER_COLORS if get_app(self).current_theme.dark else LIGHT_MEMBER_COLORS
-        return dict(zip(sort_naturally(self._member_names), cycle(palette)))
+        colors = dict(zip(sort_naturally(self._member_names), cycle(palette)))
+        return colors if self._shown_alone is None else {self._shown_alone: colors[self._shown_alone]}
 
     async def _draw_charts(self) -> None:
         history = self._load_history
@@ -135,8 +156,15 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
             await self._charts_due.wait()
             self._charts_due.clear()
             data = ChartData(samples=tuple(history.samples), marks=tuple(history.marks), colors=self._assign_colors())
-            for chart in self._charts:
-                await chart.draw(data, history)
+            jobs = {chart: job for chart in self._charts if (job := chart.plan(data, history)) is not None}
+            if jobs:
+                await self._run_jobs(jobs)
+
+    async def _run_jobs(self, jobs: Mapping[Chart, ChartJob]) -> None:
+        """Show all charts at once. Those in a row share their lines, which each of them would render again."""
+        drawings = await asyncio.to_thread(lambda: [job.run() for job in jobs.values()])
+        for (chart, job), drawing in zip(jobs.items(), drawings, strict=True):
+            chart.show(job, drawing)
 
     # -- layout and keys
 
@@ -166,11 +194,19 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
         if action == "turn_page":
             return self._page_size < len(self._charts) and not self.has_class("-zoomed")
+        if action == "cycle_member":
+            return len(self._member_names) > 1 and not self.has_class("-zoomed")
         return True
 
     def action_turn_page(self, step: int) -> None:
         self._page_number += step
         self._show_page()
+
+    def action_cycle_member(self, step: int) -> None:
+        """Cycle through all members, and then each member alone."""
+        choices = [None, *sort_naturally(self._member_names)]
+        self._shown_alone = choices[(choices.index(self._shown_alone) + step) % len(choices)]
+        self._paint(self._painter.view)
 
     def action_sort_clients(self) -> None:
         self._clients.switch_order()

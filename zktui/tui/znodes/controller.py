@@ -71,7 +71,7 @@ class BrowserController:
         self._last_listing: ZnodeChildren | None = None
         """The children of the last znode that was selected while its branch was closed."""
         self._has_old_details = False
-        """Whether the selected znode's stat has changed since its details were read."""
+        """Whether the selected znode has changed since the last read of its details began."""
         self._details_task: asyncio.Task[None] | None = None
         self._values: OrderedDict[str, Znode] = OrderedDict()
         self._deleted_at: dict[str, float] = {}
@@ -140,6 +140,7 @@ class BrowserController:
         for task in (self._data_task, self._details_task):
             if task is not None:
                 task.cancel()
+        self._details_task = None
         self._selected = path
         self._data_task = self._start_task(self._read_data(path))
 
@@ -170,8 +171,7 @@ class BrowserController:
 
         # A lock's waiters can change while the znode of one of its entries does not.
         is_due = self._has_old_details or self._recheck_count % OWNER_RECHECK_EVERY == 0
-        is_reading = self._details_task is not None and not self._details_task.done()
-        if is_due and not is_reading and self._selected not in self._deleted_at:
+        if is_due and self._selected not in self._deleted_at:
             self._reload_details()
 
     def _on_watch_events(self, paths: set[str]) -> None:
@@ -286,10 +286,10 @@ class BrowserController:
             self._reload_details()
 
     def _reload_details(self) -> None:
-        if self._details_task is not None:
-            self._details_task.cancel()
-        self._has_old_details = False
-        if (znode := self._values.get(self._selected)) is not None:
+        """Read the details now, or at the next recheck if a read is in progress."""
+        is_reading = self._details_task is not None and not self._details_task.done()
+        self._has_old_details = is_reading
+        if not is_reading and (znode := self._values.get(self._selected)) is not None:
             self._details_task = self._start_task(self._load_details(znode))
 
     async def _load_details(self, znode: Znode) -> None:
