@@ -13,10 +13,13 @@ from typing import cast
 from zktui.core.interfaces import LogBatch, LogRange, LogSource
 from zktui.core.kube.objects import Pod
 from zktui.core.logs.log_buffer import LogCursor, LogLine
-from zktui.core.logs.polls import may_start_poll_trace
+from zktui.core.logs.polls import may_start_poll_trace, mentions_election_request
 from zktui.logs.sort_keys import KeyedLine, LineKeyer, stamp_sort_key
 
 MAX_READ_AHEAD_LINES = 100_000
+REQUEST_LOOKAHEAD_LINES = 100
+"""The lines, of all members, within which an election request's failure is expected."""
+MAX_HELD_LINES = 5_000
 _get_sort_key = itemgetter(0)
 
 
@@ -87,11 +90,23 @@ class LogHistoryReader:
                 streams.append(_Stream(pod=pod, batches=await stack.enter_async_context(aclosing(batches))))
             streams.append(_Stream([(stamp_sort_key(marker.stamp), marker) for marker in markers]))
 
+            merged: list[LogLine] = []
             while True:
                 await asyncio.gather(*(stream.fill(self, log_range.tail) for stream in streams))
                 if not any(stream.pending for stream in streams):
-                    return
-                yield _take_merged(streams)
+                    break
+                merged += _take_merged(streams)
+                if not _awaits_failure(merged):
+                    yield merged
+                    merged = []
+            if merged:
+                yield merged
+
+
+def _awaits_failure(lines: Sequence[LogLine]) -> bool:
+    """A filter can hide the election request of a path test only if it gets the failure in the same batch."""
+    latest = lines[-REQUEST_LOOKAHEAD_LINES:]
+    return len(lines) < MAX_HELD_LINES and any(mentions_election_request(line.text) for line in latest)
 
 
 def _take_merged(streams: Sequence[_Stream]) -> list[LogLine]:

@@ -10,6 +10,7 @@ import pytest
 from tests.ui.fakes import FakeWorld
 from zktui.core.interfaces import LogRange
 from zktui.core.logs.log_buffer import LogLine
+from zktui.core.logs.polls import drop_polls
 from zktui.logs.history import LogHistoryReader
 
 
@@ -48,6 +49,17 @@ async def test_merged_history_has_every_line_once_and_in_order(world: FakeWorld,
             assert previous.pod == line.pod, "a stack trace must directly follow its message"
     assert set(history.cursors) == {pod.uid for pod in pods if world.logs.history[pod.uid]}
     assert not history.errors
+
+
+async def test_request_of_a_path_test_comes_in_one_batch_with_its_failure(world: FakeWorld) -> None:
+    zk0, zk1, _ = (member.pod for member in world.store.get_view().ensembles[0].members)
+    world.logs.history[zk0.uid] = [
+        make_line(2, "Received connection request /10.0.0.2:5"),
+        make_line(18, "Exception reading or writing challenge: java.io.EOFException"),
+    ]
+    world.logs.history[zk1.uid] = [make_line(second, "other", "zk-1") for second in range(20)]
+    batches = LogHistoryReader(world.logs).read([(zk0, "zk"), (zk1, "zk")], LogRange())
+    assert [line async for lines in batches for line in drop_polls(lines)] == world.logs.history[zk1.uid]
 
 
 async def test_unreadable_log_is_reported(world: FakeWorld) -> None:

@@ -77,10 +77,10 @@ def _is_poll_exception(message: str, exception: str) -> bool:
 def _has_candidates(lines: Sequence[LogLine]) -> bool:
     """Return whether a batch may begin a poll of several lines. One search of all its text is fastest."""
     text = "\n".join([line.text for line in lines])
-    return "xception" in text or _mentions_election_request(text)
+    return "xception" in text or mentions_election_request(text)
 
 
-def _mentions_election_request(text: str) -> bool:
+def mentions_election_request(text: str) -> bool:
     return _REQUEST_TEXT in text or _PLAINTEXT_TEXT in text
 
 
@@ -156,7 +156,7 @@ class PollTraceFinder:
     def _take_message(self, number: int, line: LogLine) -> Sequence[int]:
         """Remember a line that a later one may show to be a poll. Return the earlier lines that this one does."""
         text = line.text
-        if _mentions_election_request(text):
+        if mentions_election_request(text):
             self._requests[line.uid].add(number, text)
         elif may_start_poll_trace(text):
             request = self._requests[line.uid].take_latest() if _CHALLENGE_TEXT in text else []
