@@ -420,16 +420,23 @@ class Grid(LineView, inherit_bindings=False):
         )
 
     def _paint_header(self) -> Strip:
-        style = self.get_tone_styles()[Tone.DIM]
-        parts = [Segment(" " * self._gutter_width, style)]
-        for position, placed in enumerate(self._placed_columns):
+        """Paint the titles. If a title fills its column, the arrow of the sort takes a cell of the gap after it."""
+        header = ""
+        left = self._gutter_width
+        for placed in self._placed_columns:
             column = self.columns[placed.index]
-            title = column.title
+            title = fit_to_width(column.title, placed.width).rstrip()
+            start = left
             if placed.index == self.sorted_by:
-                title = title[: placed.width - 1] + ("↓" if self.reverse else "↑")
-            gap = " " * self._gap if position else ""
-            parts.append(Segment(gap + fit_to_width(title, placed.width, column.align), style))
-        return self.build_strip(parts)
+                title += "↓" if self.reverse else "↑"
+            spare = max(0, placed.width - len(title))
+            if column.align == "right":
+                start += spare
+            elif spare and len(header) == left:  # keep a space after the arrow
+                start += 1
+            header = header.ljust(start) + title
+            left += placed.width + self._gap
+        return self.build_strip([Segment(header.ljust(left - self._gap), self.get_tone_styles()[Tone.DIM])])
 
     def _paint_row(self, row: TableRow, cursor: bool = False) -> Strip:
         tones = self.get_tone_styles(cursor)
