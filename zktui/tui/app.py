@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar, cast
+from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from rich.console import RenderableType
 from textual import events
@@ -27,7 +27,7 @@ from zktui.maintenance.model.run import CommandKind, RunCommand
 from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.session import Session
 from zktui.tui.ensemble.alarm import QuorumAlarm
-from zktui.tui.ensemble.top_line import TopLine
+from zktui.tui.ensemble.top_line import HasOwnTopLine, TopLine
 from zktui.tui.operations.operation import OperationRun, OperationRunner
 from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice, build_operation_question
 from zktui.tui.screens.main import CHANGING_KEYS, MAIN_VIEWS, MainScreen
@@ -154,10 +154,13 @@ class ZktuiApp(SuspendableApp):
         self.painter.subscribe(self._update_alarm)
         return cast("Screen[object]", self._main)
 
-    def create_top_line(self) -> TopLine:
-        """See `compose_top_line`."""
-        ensemble = self._main.ensemble if self._main is not None else None
-        return TopLine(self.session, self.painter, ensemble.key if ensemble is not None else None)
+    def prepare_screen(self, screen: Screen[Any]) -> None:
+        """Add the top line, so that no screen or dialog can change something without showing the context."""
+        super().prepare_screen(screen)
+        if not isinstance(screen, HasOwnTopLine):
+            ensemble = self._main.ensemble if self._main is not None else None
+            key = ensemble.key if ensemble is not None else None
+            screen.compose_add_child(TopLine(self.session, self.painter, key))
 
     def on_ready(self) -> None:
         self.app_resume_signal.subscribe(self, self._catch_up_after_resume)  # pyright: ignore[reportUnknownMemberType]  # App[Unknown]

@@ -26,7 +26,7 @@ from zktui.tui.dashboard.clients import ClientsPane
 from zktui.tui.dashboard.legend import build_legend
 from zktui.tui.dashboard.lists import EventsPane, PathsPane
 from zktui.tui.dashboard.plot import ChartData
-from zktui.tui.support.app_access import compose_top_line, get_app, get_short_names
+from zktui.tui.support.app_access import get_app, get_short_names
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.textual_internals import render_only_changed_lines
 from zktui.tui.support.theme import DARK_MEMBER_COLORS, LIGHT_MEMBER_COLORS
@@ -94,7 +94,6 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
         self._charts_due = asyncio.Event()
 
     def compose(self) -> ComposeResult:
-        yield from compose_top_line(self)
         yield self._legend
         yield Container(*self._charts, id="charts")
         yield Container(self._clients, self._paths, self._event_list, id="lists")

@@ -40,7 +40,7 @@ from zktui.tui.ensemble.resource_facts import describe_resources
 from zktui.tui.ensemble.server_facts import describe_server
 from zktui.tui.ensemble.shell import open_shell
 from zktui.tui.logs.previous import PreviousLogScreen
-from zktui.tui.support.app_access import compose_top_line, get_app, is_suspended
+from zktui.tui.support.app_access import get_app, is_suspended
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
@@ -111,7 +111,6 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self._pane = Pane(self._page)
 
     def compose(self) -> ComposeResult:
-        yield from compose_top_line(self)
         yield self._pane
         yield KeyBar()
 

@@ -13,9 +13,7 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.diagnose import Diagnosis
 from zktui.core.diagnosis.document import iter_problem_blocks
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.session import Session
 from zktui.tui.ensemble.alerts import format_ensemble_name, iter_source_alerts
-from zktui.tui.ensemble.top_line import TopLine
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
@@ -33,11 +31,8 @@ class ProblemsScreen(CancelOnRemoveMixin, Screen[None]):
     ERROR_SUBJECT = "The problem list"
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,V", "dismiss", "Back", key_display="esc")]
 
-    def __init__(
-        self, session: Session, painter: Painter, displayed: EnsembleKey | None, get_diagnosis: Callable[[], Diagnosis]
-    ) -> None:
+    def __init__(self, painter: Painter, displayed: EnsembleKey | None, get_diagnosis: Callable[[], Diagnosis]) -> None:
         super().__init__()
-        self._session = session
         self._painter = painter
         self._displayed = displayed
         self._get_diagnosis = get_diagnosis
@@ -45,7 +40,6 @@ class ProblemsScreen(CancelOnRemoveMixin, Screen[None]):
         self._page = Page()
 
     def compose(self) -> ComposeResult:
-        yield TopLine(self._session, self._painter, self._displayed)
         pane = Pane(self._page)
         pane.set_title_spans("Problems ", Span("· worst first", Tone.DIM))
         yield pane

@@ -17,7 +17,6 @@ from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.zookeeper.server_reply import ReplyWord, ServerReply
 from zktui.core.zookeeper.types import Member
 from zktui.session import Session
-from zktui.tui.support.app_access import compose_top_line
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
@@ -73,7 +72,6 @@ class RepliesScreen(CancelOnRemoveMixin, Screen[None]):
         self._pane = RepliesPane()
 
     def compose(self) -> ComposeResult:
-        yield from compose_top_line(self)
         yield self._pane
         yield KeyBar()
 

@@ -1,6 +1,8 @@
-"""The banner's first line, for the screens that cover the main screen."""
+"""The banner's first line, which the app adds to every screen and dialog that covers the main screen."""
 
 from __future__ import annotations
+
+from typing import Protocol, runtime_checkable
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import EnsembleKey
@@ -13,11 +15,18 @@ from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.status_line import StatusBar, StatusLine
 
 
+@runtime_checkable
+class HasOwnTopLine(Protocol):
+    """A screen whose own first line shows the context and its color."""
+
+    has_own_top_line: bool
+
+
 class TopLine(CancelOnRemoveMixin, StatusBar):
     """Shows the context, the quorum and the allowed disruptions, and keeps them current."""
 
     ERROR_SUBJECT = "The top line"
-    DEFAULT_CSS = "TopLine { background: $panel; }"
+    DEFAULT_CSS = "TopLine { dock: top; background: $panel; }"
 
     def __init__(self, session: Session, painter: Painter, key: EnsembleKey | None) -> None:
         super().__init__()

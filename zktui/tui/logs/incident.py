@@ -22,7 +22,6 @@ from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.tui.logs.line_renderer import TimestampFormat
 from zktui.tui.support import timezone
-from zktui.tui.support.app_access import compose_top_line
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
@@ -85,7 +84,6 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         self._prompt = Prompt()
 
     def compose(self) -> ComposeResult:
-        yield from compose_top_line(self)
         yield self._summary_pane
         yield self._timeline_pane
         yield self._evidence_pane

@@ -32,6 +32,7 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
 
     ERROR_SUBJECT = "This screen"
     ERROR_HINT = "A run in progress is not affected. Press esc, and open the screen again."
+    has_own_top_line = True
     STAGE: ClassVar[int | None] = 0
     """The screen's index in `STAGES`, or None if it is not one of the stages."""
     DEFAULT_CSS = """

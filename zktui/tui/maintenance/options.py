@@ -164,7 +164,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
         self._move_to(next(candidates))
 
     def on_resize(self) -> None:
-        self.query_one("#options").styles.max_height = max(1, get_app(self).size.height - 6)
+        self.query_one("#options").styles.max_height = max(1, get_app(self).size.height - 7)
 
     # -- painting
 

@@ -47,6 +47,7 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
 
     ERROR_SUBJECT = "The operation screen"
     ERROR_HINT = "Press r to reload. A running operation continues."
+    has_own_top_line = True
     GUARDED_KEYS: ClassVar[frozenset[str]] = frozenset({"enter", "s", "x"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "start", "Start"),

@@ -83,6 +83,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     AUTO_FOCUS = ""
     ERROR_SUBJECT = "The main screen"
+    has_own_top_line = True
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("greater_than_sign", "lesson('next')", "Next lesson", key_display=">"),
         Binding("less_than_sign", "lesson('back')", "Previous lesson", key_display="<"),
@@ -589,9 +590,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def action_problems(self) -> None:
         from zktui.tui.ensemble.problems import ProblemsScreen  # noqa: PLC0415  # lazy import
 
-        get_app(self).push_screen(
-            ProblemsScreen(self._session, self._painter, self._selected_key, lambda: self._diagnosis.problems)
-        )
+        get_app(self).push_screen(ProblemsScreen(self._painter, self._selected_key, lambda: self._diagnosis.problems))
 
     def on_grid_row_chosen(self, event: Grid.RowChosen) -> None:
         event.stop()

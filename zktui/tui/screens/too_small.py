@@ -35,8 +35,8 @@ class TooSmallScreen(ErrorBoundaryMixin, ModalScreen[None]):
     is_dialog = False
     BINDINGS: ClassVar[list[BindingType]] = [Binding("q", "app.quit", "Quit")]
     DEFAULT_CSS = """
-    TooSmallScreen { background: $background; padding: 1 2; }
-    TooSmallScreen Static { height: auto; }
+    TooSmallScreen { background: $background; }
+    TooSmallScreen Static { height: auto; padding: 0 1; }
     """
 
     def __init__(self, session: Session) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import cast
 
-from textual.app import App, ComposeResult
+from textual.app import App
 from textual.message_pump import MessagePump
 
 from zktui.util.short_names import ShortNames
@@ -29,9 +29,3 @@ def get_context_names(node: MessagePump) -> ShortNames:
 def is_suspended(node: MessagePump) -> bool:
     """Return whether another program has the terminal."""
     return getattr(get_app(node), "is_suspended", False)
-
-
-def compose_top_line(node: MessagePump) -> ComposeResult:
-    """Yield the line with the context and the quorum, for a screen that covers the main screen."""
-    if (create := getattr(get_app(node), "create_top_line", None)) is not None:
-        yield create()

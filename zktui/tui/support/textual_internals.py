@@ -135,7 +135,7 @@ class HookedApp(App[None]):
         return False
 
     def prepare_screen(self, screen: Screen[Any]) -> None:
-        """Adapt a screen that is about to be shown."""
+        """Adapt a screen that is about to be composed and shown."""
 
     def record_full_frame(self, screen: Screen[Any]) -> None:
         """Take note that all of this screen has just been written to the terminal."""
@@ -157,9 +157,9 @@ class HookedApp(App[None]):
 
     # Both `push_screen` and `switch_screen` pass through here, and the public signal comes only after them.
     def _get_screen(self, screen: Screen[Any] | str) -> tuple[Screen[Any], AwaitMount]:
-        found = cast("tuple[Screen[Any], AwaitMount]", super()._get_screen(screen))  # pyright: ignore[reportUnknownMemberType]
-        self.prepare_screen(found[0])
-        return found
+        if isinstance(screen, Screen):
+            self.prepare_screen(screen)
+        return cast("tuple[Screen[Any], AwaitMount]", super()._get_screen(screen))  # pyright: ignore[reportUnknownMemberType]
 
     # `post_display_hook` runs only after the update has been written, and also if a batch has dropped it.
     def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:

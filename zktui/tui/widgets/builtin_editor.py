@@ -10,7 +10,6 @@ from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 from textual.widgets import TextArea
 
-from zktui.tui.support.app_access import compose_top_line
 from zktui.tui.support.text import elide_middle, sanitize
 from zktui.tui.widgets.discard_edit import confirm_discard
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
@@ -44,7 +43,6 @@ class EditorScreen(ErrorBoundaryMixin, ModalScreen[str]):
         return self._area.text != self._unedited
 
     def compose(self) -> ComposeResult:
-        yield from compose_top_line(self)
         yield self._pane
         yield KeyBar()
 

@@ -166,8 +166,9 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
         height = FRAME_HEIGHT + len(pinned) + len(prompt) + input_height
         height += sum(len(wrap_row(row, width, names)) for row in body)
         height += len(to_content(*self._build_hints(scrollable=False)).wrap(width + 1))
-        box.styles.height = min(height, screen.height)
-        self._is_scrollable = height > screen.height
+        max_height = screen.height - 1  # below the top line
+        box.styles.height = min(height, max_height)
+        self._is_scrollable = height > max_height
         self._update_hints()
 
     def _build_prompt_rows(self) -> list[PageRow]:
