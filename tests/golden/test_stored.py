@@ -451,5 +451,5 @@ async def test_bookmarks_theme_and_lesson(release, bookmark, lesson, tmp_path):
     bookmarks.set_ensemble("default/zk")
     assert bookmarks.suggestions == (bookmark,)
     session = dataclasses.replace(FakeWorld().make_session(folder), config=read_config(release / CONFIG))
-    assert resolve_initial_theme(session, ("nord", "zktui-contrast")) == "nord"
+    assert resolve_initial_theme(session.settings, session.config, ("nord", "zktui-contrast")) == "nord"
     assert LessonPanel(session, None)._lesson_index == lesson

@@ -66,7 +66,7 @@ def read_incident_summary(terminal):
 
 
 def restart_members(terminal):
-    run_palette_command(terminal, "restart", "Restart all members")
+    run_palette_command(terminal, "restart all", "Restart all members")
     answer_prompt(terminal, "nothing changed yet", "Enter")
     answer_prompt(terminal, "y restart", "y")
     press_and_wait(terminal, "", "x stop")

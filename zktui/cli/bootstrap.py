@@ -108,7 +108,7 @@ def run_interactive(settings: Settings, fault_injector: FaultInjector | None = N
         return run_with_session(settings, lambda session: PlainShell(session).run())
 
     config = _load_config(settings)
-    connection = _connect(settings, config)
+    settings, connection = _connect_or_offer_contexts(settings, config)
     ui_config = config
     while True:
         code, next_settings = _run_app(settings, connection, ui_config, fault_injector)
@@ -128,6 +128,50 @@ def run_interactive(settings: Settings, fault_injector: FaultInjector | None = N
                 settings = replace(settings, context=connection.context.name)
             connection = _connect(settings, config)
             ui_config = replace(config, warnings=(sanitize(redact_secrets(f"Context not switched. {error}")),))
+
+
+def _connect_or_offer_contexts(settings: Settings, config: UserConfig) -> tuple[Settings, ClusterConnection]:
+    """Connect to the cluster. If the current context is unreachable, let the user choose others until one connects.
+
+    A user who quits instead gets the error of the current context.
+    """
+    from zktui.clients.kube.connect import UnreachableContextError
+
+    try:
+        return settings, _connect(settings, config)
+    except UnreachableContextError as error:
+        has_others = len(error.context.contexts) > 1
+        if settings.context is not None or settings.served or not has_others:
+            raise
+        first_error = error
+
+    failed = first_error.context
+    reason = first_error.message
+    while (chosen := _offer_contexts(settings, config, failed, reason)) is not None:
+        terminal.write_stdout("Connecting...\n")
+        try:
+            return chosen, _connect(chosen, config)
+        except ZktuiError as error:
+            failed = replace(failed, name=chosen.context or failed.name)
+            # The hint of an unreachable context suggests --context, which the list replaces.
+            reason = error.message if isinstance(error, UnreachableContextError) else str(error)
+    raise first_error
+
+
+def _offer_contexts(settings: Settings, config: UserConfig, failed: ClusterContext, reason: str) -> Settings | None:
+    """Show the list of contexts. Return the settings for the chosen one, or None if the user quits."""
+    from zktui.cli.handlers.console import handle_interrupts
+    from zktui.tui.offer_contexts import OfferContextsApp
+
+    app = OfferContextsApp(settings, config, failed, redact_secrets(reason))
+
+    async def run_ui(_: CrashReporter) -> int:
+        with handle_interrupts(lambda _: app.exit()), terminal.screen_mode():
+            await app.run_async()
+        return 0
+
+    _run_event_loop(settings, run_ui)
+    return app.next_settings
 
 
 def _run_app(

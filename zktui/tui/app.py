@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, cast
 from rich.console import RenderableType
 from textual import events
 from textual.actions import ActionParseResult
-from textual.app import SystemCommand
 from textual.binding import Binding, BindingType
 from textual.dom import DOMNode
 from textual.notifications import Notify, SeverityLevel
@@ -20,7 +19,7 @@ from textual.theme import Theme
 from textual.widgets import Input
 from textual.worker import Worker, WorkerFailed, get_current_worker  # pyright: ignore[reportUnknownVariableType]
 
-from zktui.config.settings import Settings
+from zktui.config.settings import Settings, UserConfig
 from zktui.core.cache.view import ClusterView
 from zktui.core.interfaces import FaultInjector
 from zktui.maintenance.model.run import CommandKind, RunCommand
@@ -30,7 +29,7 @@ from zktui.tui.ensemble.alarm import QuorumAlarm
 from zktui.tui.ensemble.top_line import HasOwnTopLine, TopLine
 from zktui.tui.operations.operation import OperationRun, OperationRunner
 from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice, build_operation_question
-from zktui.tui.screens.main import CHANGING_KEYS, MAIN_VIEWS, MainScreen
+from zktui.tui.screens.main import CHANGING_KEYS, MAIN_VIEWS, MEMBER_ACTIONS, MainScreen
 from zktui.tui.screens.too_small import TooSmallScreen, is_too_small
 from zktui.tui.support import timezone
 from zktui.tui.support.notification import SafeNotification
@@ -39,11 +38,11 @@ from zktui.tui.support.run_attention import AttentionBell
 from zktui.tui.support.stop_questions import ask_whether_to_stop
 from zktui.tui.support.terminal_diff import TerminalDiffFilter
 from zktui.tui.support.textual_internals import clear_styles_cache
-from zktui.tui.support.theme import ANSI_VARIABLES, DARK_THEME, THEMES, ensure_contrast
-from zktui.tui.widgets.command_palette import ArgumentCommand, Palette, ViewCommand
+from zktui.tui.support.theme import DARK_THEME, THEMES, adapt_variables
+from zktui.tui.widgets.command_palette import ArgumentCommand, Command, Palette, ViewCommand
 from zktui.tui.widgets.discard_edit import HoldsEdit, confirm_discard
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
-from zktui.tui.widgets.footer import KeyHint, build_key_hints
+from zktui.tui.widgets.footer import build_key_hints
 from zktui.tui.widgets.ordered_keys import build_key_event
 from zktui.tui.widgets.pane import FULL_FRAME_HEIGHT
 from zktui.tui.widgets.question import QuestionScreen
@@ -121,7 +120,7 @@ class ZktuiApp(SuspendableApp):
 
         for theme in THEMES:
             self.register_theme(theme)
-        initial_theme = resolve_initial_theme(session, self.available_themes)
+        initial_theme = resolve_initial_theme(session.settings, session.config, self.available_themes)
         self.theme = initial_theme
         self._initial_theme = initial_theme
 
@@ -134,11 +133,7 @@ class ZktuiApp(SuspendableApp):
             self.animation_level = "none"
 
     def get_css_variables(self) -> dict[str, str]:
-        variables = super().get_css_variables()
-        theme = self.current_theme
-        if theme.ansi:  # the terminal's own 16 colors
-            return variables | ANSI_VARIABLES
-        return ensure_contrast(variables, dark=theme.dark)
+        return adapt_variables(super().get_css_variables(), self.current_theme)
 
     async def _save_theme_choice(self, theme: Theme) -> None:
         if theme.name != self._initial_theme:
@@ -289,7 +284,10 @@ class ZktuiApp(SuspendableApp):
         from zktui.tui.screens.contexts import ContextsScreen  # noqa: PLC0415  # see action_help
 
         if self._admit_switch():
-            screen = ContextsScreen(self.session, self.context_names, asks_namespace=asks_namespace)
+            session = self.session
+            screen = ContextsScreen(
+                session.settings, session.context, self.context_names, asks_namespace=asks_namespace
+            )
             self.push_screen(screen, self._switch_to)
 
     async def _choose_namespace(self, namespace: str | None = None) -> None:
@@ -300,7 +298,8 @@ class ZktuiApp(SuspendableApp):
         elif error := find_namespace_error(namespace):
             self.notify(error, severity="warning")
         elif self._admit_switch():
-            self._switch_to(build_switch_settings(self.session, self.context_name, namespace))
+            session = self.session
+            self._switch_to(build_switch_settings(session.settings, session.context, self.context_name, namespace))
 
     def _admit_switch(self) -> bool:
         """Return whether the context or the namespace can be switched now. If not, tell the user."""
@@ -337,14 +336,8 @@ class ZktuiApp(SuspendableApp):
     def action_help(self) -> None:
         from zktui.tui.screens.help import HelpScreen  # noqa: PLC0415  # keeps the first paint fast
 
-        alias_hints = [
-            KeyHint(
-                keys=key, description=f"Same as {target}", click_key=key, enabled=True, owner="YourKeys", show=False
-            )
-            for key, target in self.aliases.items()
-        ]
-        screen_hints = build_key_hints(self.screen.active_bindings.values(), every_key=True)
-        self.push_screen(HelpScreen([*screen_hints, *alias_hints]))
+        hints = build_key_hints(self.screen.active_bindings.values(), every_key=True)
+        self.push_screen(HelpScreen(hints, self.aliases))
 
     def count_open_questions(self, change: int) -> None:
         """See `WaitingApp`. A run that is to be left unattended keeps waiting until zktui has detached from it."""
@@ -416,41 +409,44 @@ class ZktuiApp(SuspendableApp):
         commands = [ViewCommand(name, "", partial(setattr, self, "theme", name)) for name in self.available_themes]
         self.push_screen(Palette(commands, "Search for themes…"))
 
-    def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
-        """Yield the palette's commands: the screen's key bindings, and the commands that have no key."""
+    def get_system_commands(self, screen: Screen[object]) -> Iterable[Command]:
+        """Yield the palette's commands: the keys of the screen's tasks, the commands without a key, and other keys."""
         key_commands = self._build_key_commands(screen)
-        yield from key_commands.values()
+        yield from (command for command in key_commands.values() if not command.is_minor)
+        if isinstance(screen, MainScreen):
+            yield from screen.get_palette_commands()
 
         if not screen.is_modal and not isinstance(screen, HoldsEdit):  # these commands close the screen
             for title, action in MAIN_VIEWS.items():
                 is_disabled = self.session.settings.served and action.startswith("app.contexts")
                 if title not in key_commands and not is_disabled:
-                    yield ViewCommand(title, help="", callback=partial(self._run_on_main_screen, action))
-            if not self.session.settings.served:
-                yield ArgumentCommand("Namespace", "Also: ns NAME", self._choose_namespace)
+                    yield ViewCommand(title, "", partial(self._run_on_main_screen, action))
             if "Maintain" not in key_commands:
-                yield SystemCommand("Maintain", help="", callback=partial(self._run_on_main_screen, "maintain"))
+                yield Command("Maintain", "", partial(self._run_on_main_screen, "maintain"))
+            if not self.session.settings.served:
+                yield ArgumentCommand("Namespace", "Also: ns NAME", self._choose_namespace, is_minor=True)
 
-        if isinstance(screen, MainScreen):
-            yield from screen.get_palette_commands()
-        yield ViewCommand("Theme", "Change the color theme", self.action_change_theme)
-        yield SystemCommand(
-            "Screenshot", "Save this screen as an SVG", lambda: self.set_timer(0.1, self._take_screenshot)
-        )
+        yield from (command for command in key_commands.values() if command.is_minor)
+        yield ViewCommand("Theme", "Change the color theme", self.action_change_theme, is_minor=True)
+        take_screenshot = partial(self.set_timer, 0.1, self._take_screenshot)
+        yield Command("Screenshot", "Save this screen as an SVG", take_screenshot, is_minor=True)
 
-    def _build_key_commands(self, screen: Screen[object]) -> dict[str, SystemCommand]:
-        """Build a palette command for each of the screen's key bindings, by its description."""
-        commands: dict[str, SystemCommand] = {}
-        for hint in build_key_hints(screen.active_bindings.values()):
-            is_main = hint.owner == MainScreen.__name__
-            is_listed = hint.show or is_main
+    def _build_key_commands(self, screen: Screen[object]) -> dict[str, Command]:
+        """Build a palette command for each of the screen's key bindings, by its description, in the help's order."""
+        from zktui.tui.screens.key_topics import GENERAL_TOPICS, describe_keys  # noqa: PLC0415  # see action_help
+
+        commands: dict[str, Command] = {}
+        for hint, topic, phrase in describe_keys(build_key_hints(screen.active_bindings.values())):
+            is_main = hint.owner is MainScreen
+            is_listed = hint.action not in MEMBER_ACTIONS if is_main else hint.show
             if not hint.enabled or not is_listed or hint.click_key in ("colon", "ctrl+c"):
                 continue
 
             changes_nothing = is_main and hint.click_key not in CHANGING_KEYS
-            command_type = ViewCommand if changes_nothing else SystemCommand
+            command_type = ViewCommand if changes_nothing else Command
             press = partial(self.simulate_key, hint.click_key)
-            commands.setdefault(hint.description, command_type(hint.description, f"Key: {hint.keys}", press))
+            command = command_type(hint.description, f"{phrase} ({hint.keys})", press, is_minor=topic in GENERAL_TOPICS)
+            commands.setdefault(hint.description, command)
         return commands
 
     async def _run_on_main_screen(self, action: str) -> None:
@@ -474,18 +470,18 @@ def _is_alt_alphanumeric(event: events.Key) -> bool:
     return event.key.startswith("alt+") and len(character) == 1 and character.isalnum()
 
 
-def resolve_initial_theme(session: Session, available: Collection[str]) -> str:
+def resolve_initial_theme(settings: Settings, config: UserConfig, available: Collection[str]) -> str:
     """Return the theme from `--theme`, or else the last choice or the configured theme, whichever is newer.
 
     Raise UsageError if the flag names an unknown theme.
     """
-    preferred = session.settings.theme
-    configured = session.config.screen.theme
+    preferred = settings.theme
+    configured = config.screen.theme
     if preferred and preferred not in available:
         raise UsageError(f"Unknown theme {preferred}.", f"Choose one of: {', '.join(sorted(available))}.")
 
     with suppress(OSError, ValueError):
-        chosen, configured_then = read_regular_file(session.settings.state_dir / THEME_FILE).decode().split("\n")
+        chosen, configured_then = read_regular_file(settings.state_dir / THEME_FILE).decode().split("\n")
         if not preferred and configured_then == configured:
             preferred = chosen
     return next(name for name in (preferred, configured, DARK_THEME.name) if name and name in available)

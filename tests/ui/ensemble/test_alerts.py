@@ -16,10 +16,19 @@ from zktui.monitoring.first_seen import DISCOVERY_SECONDS, FirstSeenTracker
 from zktui.monitoring.run_activity import RunActivity
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.ensemble.alerts import API_SOURCES, MINOR_ALERT_DELAY, DatedAlert, date_alerts, iter_alerts
+from zktui.tui.ensemble.alert_lines import build_key_part
+from zktui.tui.ensemble.alerts import (
+    API_SOURCES,
+    MINOR_ALERT_DELAY,
+    DatedAlert,
+    KeySuggestion,
+    date_alerts,
+    iter_alerts,
+)
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.ensemble.health_bar import HealthLine
 from zktui.tui.ensemble.picker import EnsemblesScreen
+from zktui.tui.support.text import to_plain_text
 
 pytestmark = pytest.mark.usefixtures("utc_timezone")
 
@@ -372,3 +381,8 @@ async def test_banner_shows_the_next_step_of_its_worst_problem_only(world, sessi
         assert text.count("▲ ") > 2
         assert text.count("Next:") == 1
         assert "Next: restore node node-1." in text
+
+
+def test_suggested_digit_does_not_read_as_a_count() -> None:
+    texts = [to_plain_text(build_key_part(key).spans) for key in (KeySuggestion.LOGS, KeySuggestion.PROBLEMS)]
+    assert texts == ["press 2 for logs", "V problems"]

@@ -89,7 +89,7 @@ async def test_covered_screen_closes_only_itself_and_only_once(session):
     async with ZktuiApp(session).run_test(size=SIZE) as pilot:
         editor = EditorScreen("old", "config")
         await pilot.app.push_screen(editor, results.append)
-        await pilot.app.push_screen(HelpScreen([]))
+        await pilot.app.push_screen(HelpScreen([], {}))
 
         editor.dismiss("first")
         editor.dismiss("second")

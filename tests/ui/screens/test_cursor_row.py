@@ -128,9 +128,7 @@ async def test_contexts(session, point):
     context = dataclasses.replace(session.context, contexts=("ctx-a", "ctx-b", "ctx-c"))
     async with run_app(session) as pilot:
         chosen = []
-        pilot.app.push_screen(
-            ContextsScreen(dataclasses.replace(session, context=context), ShortNames()), chosen.append
-        )
+        pilot.app.push_screen(ContextsScreen(session.settings, context, ShortNames()), chosen.append)
         name = await point(pilot, r"ctx-\w")
         await pilot.press("enter")
         await wait_until(pilot, lambda: bool(chosen))

@@ -4,17 +4,14 @@ import random
 
 import pytest
 from textual import events
-from textual.app import SystemCommand
 
 from tests.ui.helpers import get_main_screen, record_exits, wait_for_paint, wait_until
 from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.pane import LogPane
-from zktui.tui.screens.help import merge_hints
-from zktui.tui.widgets.command_palette import ViewCommand, rank_commands
-from zktui.tui.widgets.footer import KeyHint
+from zktui.tui.widgets.command_palette import Command, ViewCommand, rank_commands
 
 CHANGES = ("Drill: delete and recreate the StatefulSet (pods keep running)", "Restart all members", "Uncordon")
-COMMANDS = [*(SystemCommand(title, "", print) for title in CHANGES), ViewCommand("Rollout status", "", print)]
+COMMANDS = [*(Command(title, "", print) for title in CHANGES), ViewCommand("Rollout status", "", print)]
 
 
 async def type_command(pilot, word):
@@ -80,10 +77,12 @@ def test_a_change_comes_first_only_by_its_first_word():
     rng = random.Random(1)
     for title in CHANGES:
         assert rank_commands(COMMANDS, title.split()[0])[0].title == title
-        letters = ("".join(letter for letter in title[1:] if rng.random() < 0.15) for _ in range(100))
-        for query in ("", title[:2], *title.split()[1:], *letters):
+        for query in ("", title[:2], *title.split()[1:]):
             first, *others = (command.title for command in rank_commands(COMMANDS, query))
             assert first not in CHANGES and title in others, query
+        for _ in range(100):
+            query = "".join(letter for letter in title[1:] if rng.random() < 0.15)
+            assert not any(command.title in CHANGES for command in rank_commands(COMMANDS, query)[:1]), query
 
 
 async def test_member_has_keys_for_details_and_logs_and_pages_scroll(world, session):
@@ -96,9 +95,3 @@ async def test_member_has_keys_for_details_and_logs_and_pages_scroll(world, sess
         assert view.has_focus and view.line_filter.hidden_pods == {"zk-0", "zk-2"}
         await pilot.press("question_mark", "j", "j", "k")
         assert pilot.app.focused.scroll_target_y == 1
-
-
-def test_help_lists_an_action_once_with_all_of_its_keys():
-    keys = {"⏎": "Start", "↑": "Scroll Up", "s": "Start", "k": "Up"}
-    hints = merge_hints([KeyHint(key, text, key, True, "Review", True) for key, text in keys.items()])
-    assert [(hint.description, hint.keys) for hint in hints] == [("Start", "⏎ s"), ("Move", "↑ k")]

@@ -324,16 +324,35 @@ async def test_no_line_is_wider_than_terminal(world: FakeWorld, session: Session
 # -- keys
 
 
-async def test_footer_lists_available_keys(world: FakeWorld, session: Session) -> None:
-    async with ZktuiApp(session).run_test(size=WIDE) as pilot:
+async def test_footer_lists_available_keys_by_their_use(world: FakeWorld, session: Session) -> None:
+    async with ZktuiApp(session).run_test(size=(200, 36)) as pilot:
         await wait_for_paint(pilot)
         footer = read_screen(pilot).splitlines()[-1]
-        for expected in ("m maintain", "H dashboard", "1-5 n panes", "/ filter", "? help", "q quit", "⏎ details"):
-            assert expected in footer
+        expected = (
+            "V problems",
+            "m maintain",
+            "⏎ details",
+            "H dashboard",
+            "1-5 n panes",
+            "/ filter",
+            "? help",
+            "q quit",
+        )
+        positions = [footer.index(hint) for hint in expected]
+        assert positions == sorted(positions)
         assert "ensembles" not in footer  # there is only one ensemble
-        await pilot.press("2")
-        await pilot.pause()
-        assert "space pause" in read_screen(pilot).splitlines()[-1]
+        for key, own_hint in (("2", "space pause"), ("3", "F search")):
+            await pilot.press(key)
+            footer = read_screen(pilot).splitlines()[-1]
+            assert all(hint in footer for hint in (own_hint, "V problems", "i incident"))
+
+
+async def test_narrow_footer_has_the_main_tasks(world: FakeWorld, session: Session) -> None:
+    async with ZktuiApp(session).run_test(size=NARROW) as pilot:
+        await wait_for_paint(pilot)
+        assert "V problems  i incident  m maintain" in read_screen(pilot).splitlines()[-1]
+        await pilot.press("3")
+        await wait_until(pilot, lambda: "F search  E edit  C create  D delete" in read_screen(pilot).splitlines()[-1])
 
 
 async def test_click_on_footer_key_presses_it(world: FakeWorld, session: Session) -> None:
@@ -342,18 +361,6 @@ async def test_click_on_footer_key_presses_it(world: FakeWorld, session: Session
         footer = read_screen(pilot).splitlines()[-1]
         await pilot.click(KeyBar, offset=(footer.index("? help"), 0))
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, HelpScreen))
-
-
-async def test_help_lists_hidden_keys_and_symbols(world: FakeWorld, session: Session) -> None:
-    async with ZktuiApp(session).run_test(size=(120, 50)) as pilot:
-        await pilot.press("question_mark")
-        await pilot.pause()
-        text = read_screen(pilot)
-        assert "Reverse sort" in text
-        assert "★  leader" in text
-        await pilot.press("escape")
-        await pilot.pause()
-        assert not isinstance(pilot.app.screen, HelpScreen)
 
 
 @pytest.mark.slow

@@ -147,6 +147,21 @@ async def test_cursor_stays_on_its_uid_when_rows_change() -> None:
         assert pilot.app.moved == ["uid-a", "uid-b", "uid-c", ""]  # type: ignore[attr-defined]
 
 
+@pytest.mark.parametrize("width", [22, 24, 40])
+async def test_sorted_column_keeps_every_title_whole(width: int) -> None:
+    columns = (Column("MEMBER", 6), Column("COUNT", 5, align="right"), Column("STATUS", 6))
+    grid = Grid(columns)
+    async with GridApp(grid).run_test(size=(width, 4)) as pilot:
+        grid.set_rows(make_rows("a", "b"))
+        await pilot.pause()
+        for index, column in enumerate(columns):
+            for reverse, arrow in ((False, "↑"), (True, "↓")):
+                grid.sort(index, reverse)
+                header = read_lines(grid)[0]
+                assert f"{column.title}{arrow}" in header
+                assert header.replace(arrow, " ").split() == ["MEMBER", "COUNT", "STATUS"]
+
+
 async def test_change_of_sort_value_alone_does_not_repaint(monkeypatch: pytest.MonkeyPatch) -> None:
     grid = Grid((NAME_COLUMN, COUNT_COLUMN))
 
@@ -241,7 +256,7 @@ async def test_sort_is_numeric_and_can_restore_original_order() -> None:
         assert [row.uid for row in grid.rows] == ["uid-bb", "uid-ccc", "uid-" + "a" * 10]
         await pilot.press("S")
         assert [row.uid for row in grid.rows] == ["uid-" + "a" * 10, "uid-ccc", "uid-bb"]
-        assert "COUN↓" in read_lines(grid)[0]
+        assert "COUNT↓" in read_lines(grid)[0]
         grid.sort(None)
         assert [row.uid for row in grid.rows] == ["uid-ccc", "uid-" + "a" * 10, "uid-bb"]
 

@@ -14,7 +14,7 @@ import zktui.tui
 
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "keys.md"
 SECTIONS = {
-    "Everywhere": "ZktuiApp HelpScreen TooSmallScreen LogsScreen FaultMenuScreen",
+    "Everywhere": "ZktuiApp Palette HelpScreen TooSmallScreen LogsScreen FaultMenuScreen",
     "Tables, trees and text": "Grid FilterPane FilterBar TextLines NodeTable LogView ZnodeTree DataView Page _HelpPage",
     "Main screen": "MainScreen",
     "Details": "DetailsScreen",
@@ -22,7 +22,7 @@ SECTIONS = {
     "Dashboard": "DashboardScreen",
     "Problem list": "ProblemsScreen",
     "Ensemble list": "EnsemblesScreen",
-    "Context list": "ContextsScreen",
+    "Context list": "ContextsScreen UnreachableScreen",
     "Log pane": "LogPane LogView LogEventScreen",
     "Previous log": "PreviousLogScreen PreviousLogPane LogPane",
     "Member filter": "MemberBar",

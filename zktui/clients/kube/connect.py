@@ -36,6 +36,14 @@ from zktui.util.debug_log import kube_log
 from zktui.util.errors import ConnectionFailedError, CredentialsRejectedError, NotPermittedError
 
 
+class UnreachableContextError(ConnectionFailedError):
+    """The API server of `context` gave no usable response to the first request."""
+
+    def __init__(self, context: ClusterContext, message: str, hint: str) -> None:
+        super().__init__(message, hint)
+        self.context = context
+
+
 class ClusterConnection:
     """The clients for one cluster. Create it with `connect`, and `close` it on exit."""
 
@@ -69,7 +77,7 @@ class ClusterConnection:
         """Load credentials and check that the API server responds.
 
         This blocks. Call it before the UI takes the terminal, because a credential plugin may prompt the user. Raises
-        `UsageError`, `CredentialsRejectedError`, `NotPermittedError` or `ConnectionFailedError`.
+        `UsageError`, `CredentialsRejectedError`, `NotPermittedError` or `UnreachableContextError`.
         """
         self._endpoint.prepare()
         retry_budget = RetryBudget(self._transport.clock)
@@ -80,7 +88,7 @@ class ClusterConnection:
             kube_log.debug("Kubernetes %s", self.version)
             return
         if not isinstance(reply, Rejection):
-            raise ConnectionFailedError(f"{_capitalize(reply.error)}.", self._build_connection_hint())
+            raise UnreachableContextError(self.context, f"{_capitalize(reply.error)}.", self._build_connection_hint())
         raise self._make_rejection_error(reply)
 
     def _make_rejection_error(self, reply: Rejection) -> Exception:
@@ -98,11 +106,13 @@ class ClusterConnection:
                 "Ask a cluster administrator for access.",
             )
         if reply.code == 429 or reply.code >= 500:
-            return ConnectionFailedError(
+            return UnreachableContextError(
+                self.context,
                 f"{self.context.server} is overloaded or unhealthy (HTTP {reply.code}: {reply.message[:200]}).",
                 "Nothing was changed. Try again later.",
             )
-        return ConnectionFailedError(
+        return UnreachableContextError(
+            self.context,
             f"{self.context.server} is not a Kubernetes API server (HTTP {reply.code}: {reply.message[:200]}).",
             self._build_connection_hint(),
         )

@@ -37,6 +37,8 @@ SEVERITY_MARKS = {
 
 def build_key_part(suggestion: KeySuggestion) -> StatusPart:
     key, description = suggestion.value
+    if key.isdecimal():  # "2 logs" would read as a count
+        return StatusPart((Span("press "), Span(key, Tone.KEY), Span(f" for {description}")))
     return StatusPart((Span(key, Tone.KEY), Span(f" {description}")))
 
 

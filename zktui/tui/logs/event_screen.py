@@ -68,7 +68,7 @@ class LogEventScreen(ErrorBoundaryMixin, ModalScreen[None]):
         line_count = height
         if sum(len(row.body) for row in self._rows) < width * height:
             line_count = sum(len(wrap_row(row, width - FRAME_WIDTH)) for row in self._rows)
-        self._pane.styles.height = min(height - 1, line_count + FRAME_HEIGHT)
+        self._pane.styles.height = min(height - 2, line_count + FRAME_HEIGHT)
 
 
 def _iter_rows(event: Sequence[LogLine]) -> Iterator[PageRow]:

@@ -83,7 +83,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         Binding("W", "toggle_wrap", "Wrap", show=False),
         Binding("g", "go_to_time", "Go to time", show=False),
         Binding("P", "load_previous", "Previous logs", show=False),
-        Binding("i", "incident", "Incident", show=False),
+        Binding("i", "incident", "Incident"),
         Binding("y", "copy", "Copy", show=False),
         Binding("w", "save", "Save", show=False),
         Binding("tab", "toggle_save_all", "Filtered/all"),

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING
 
-from textual.app import App, SystemCommand
+from textual.app import App
 
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import EnsembleView
@@ -14,10 +14,12 @@ from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.session import Session
 from zktui.tui.operations.operation import Operation, OperationRunner
 from zktui.tui.support.repaint import Painter
-from zktui.tui.widgets.command_palette import ViewCommand
+from zktui.tui.widgets.command_palette import Command, ViewCommand
 
 if TYPE_CHECKING:
     from zktui.operations.drills.service import DrillService
+
+PREVIEW_HINT = "Shows a preview first"
 
 
 def iter_operation_commands(
@@ -27,7 +29,7 @@ def iter_operation_commands(
     diagnosis: LiveDiagnosis,
     runner: OperationRunner,
     ensemble_view: EnsembleView | None,
-) -> Iterator[SystemCommand]:
+) -> Iterator[Command]:
     """Yield the palette's commands. Each opens a preview screen, and nothing changes until the user confirms there."""
     # Imported on first use, to keep the first paint fast.
     from zktui.tui.operations.operation_screen import OperationScreen  # noqa: PLC0415
@@ -40,22 +42,22 @@ def iter_operation_commands(
         yield ViewCommand(
             f"Running: {runner.active_run.operation.title}", "Show its progress", lambda: open_operation(None)
         )
-    if session.objects is not None and not session.settings.all_namespaces:
-        yield _build_deploy_command(app, session, open_operation)
+    if session.drills is not None:
+        yield from _iter_finish_commands(session.drills, open_operation)
 
     # Rollouts and drills support only ensembles that consist of a single StatefulSet.
     sts_view = ensemble_view if ensemble_view is not None and ensemble_view.ensemble.is_statefulset else None
     if sts_view is not None and session.objects is not None:
         yield from _iter_rollout_commands(app, session, sts_view, open_operation)
-    if session.drills is not None:
-        yield from _iter_finish_commands(session.drills, open_operation)
+    if session.objects is not None and not session.settings.all_namespaces:
+        yield _build_deploy_command(app, session, open_operation)
     if sts_view is not None and session.drills is not None:
         yield from _iter_drill_commands(session.drills, sts_view, open_operation)
 
 
 def _build_deploy_command(
     app: App[object], session: Session, open_operation: Callable[[Operation | None], None]
-) -> SystemCommand:
+) -> Command:
     from zktui.operations.rollout.manifest import DeploySpec  # noqa: PLC0415  # as above
     from zktui.tui.operations.deploy import DeployFormScreen, DeployOperation  # noqa: PLC0415  # as above
 
@@ -63,16 +65,17 @@ def _build_deploy_command(
         if spec is not None and session.rollouts is not None:
             open_operation(DeployOperation(session.rollouts, spec))
 
-    return SystemCommand(
+    return Command(
         "Deploy an ensemble",
-        f"{command_hints.format_zktui('deploy')} (shows a preview first)",
+        PREVIEW_HINT,
         lambda: app.push_screen(DeployFormScreen(session.context.namespace), on_submitted),
+        command_line=command_hints.format_zktui("deploy"),
     )
 
 
 def _iter_rollout_commands(
     app: App[object], session: Session, view: EnsembleView, open_operation: Callable[[Operation | None], None]
-) -> Iterator[SystemCommand]:
+) -> Iterator[Command]:
     from zktui.operations.rollout.resources import ResourceRequirements  # noqa: PLC0415  # as above
     from zktui.operations.rollout.update_plan import UpdateAction  # noqa: PLC0415  # as above
     from zktui.tui.operations.resources_form import ResourcesFormScreen  # noqa: PLC0415  # as above
@@ -98,53 +101,57 @@ def _iter_rollout_commands(
     def format_command(*args: str) -> str:
         return command_hints.format_zktui(*args, ensemble.name, namespace=ensemble.namespace)
 
-    yield ViewCommand(
-        HISTORY_TITLE, f"{format_command('rollout', 'status')}, {format_command('rollout', 'history')}", open_history
-    )
     for action in UpdateAction:
-        if action is UpdateAction.SET_RESOURCES:
-            command = format_command(action.value)
-            callback = open_resources_form
+        if action is UpdateAction.SET_RESOURCES:  # its command line needs the values from the form
+            yield Command(ACTION_TITLES[action], PREVIEW_HINT, open_resources_form)
         else:
-            command = format_command("rollout", action.value)
-            callback = partial(open_update, action)
-        yield SystemCommand(ACTION_TITLES[action], f"{command} (shows a preview first)", callback)
+            command_line = format_command("rollout", action.value)
+            yield Command(ACTION_TITLES[action], PREVIEW_HINT, partial(open_update, action), command_line=command_line)
+    history = format_command("rollout", "history")
+    yield ViewCommand(HISTORY_TITLE, "Show what each revision changed", open_history, command_line=history)
 
 
 def _iter_finish_commands(
     drills: DrillService, open_operation: Callable[[Operation | None], None]
-) -> Iterator[SystemCommand]:
+) -> Iterator[Command]:
     """Yield a command per interrupted drill. No ensemble is needed, because the drill may have to restore it."""
     from zktui.tui.operations.drill import FinishDrillOperation  # noqa: PLC0415  # as above
 
     for drill in drills.list_unfinished():
         create_operation = partial(FinishDrillOperation, drills, drill)
         title = f"Drill: finish the interrupted storage drill on {drill.namespace}/{drill.name}"
-        yield SystemCommand(
+        yield Command(
             title,
-            f"{drill.finish_command} (shows a preview first)",
+            PREVIEW_HINT,
             lambda create=create_operation: open_operation(create()),
+            command_line=drill.finish_command,
         )
 
 
 def _iter_drill_commands(
     drills: DrillService, view: EnsembleView, open_operation: Callable[[Operation | None], None]
-) -> Iterator[SystemCommand]:
+) -> Iterator[Command]:
     from zktui.tui.operations.drill import ProcessDrillOperation, StorageDrillOperation  # noqa: PLC0415  # as above
 
-    hint = "(shows a preview first)"
-    for member in view.members:
-        name = member.pod.name
-        create_operation = partial(ProcessDrillOperation, drills, view.ensemble, name)
-        command = f"{command_hints.format_zktui('drill', 'process', name, namespace=view.ensemble.namespace)} {hint}"
-        yield SystemCommand(
-            f"Drill: kill the ZooKeeper process in {name}",
-            command,
-            lambda create=create_operation: open_operation(create()),
+    ensemble = view.ensemble
+
+    def build_command(title: str, create_operation: Callable[[], Operation], *args: str) -> Command:
+        return Command(
+            f"Drill: {title}",
+            PREVIEW_HINT,
+            lambda: open_operation(create_operation()),
+            command_line=command_hints.format_zktui("drill", *args, namespace=ensemble.namespace),
+            is_minor=True,
         )
 
-    for orphan, scope in ((True, "pods keep running"), (False, "with outage")):
-        create_operation = partial(StorageDrillOperation, drills, view.ensemble, orphan=orphan)
-        title = f"Drill: delete and recreate the StatefulSet ({scope})"
-        command = command_hints.format_zktui("drill", "storage", view.ensemble.name, namespace=view.ensemble.namespace)
-        yield SystemCommand(title, f"{command} {hint}", lambda create=create_operation: open_operation(create()))
+    for member in view.members:
+        name = member.pod.name
+        kill = partial(ProcessDrillOperation, drills, ensemble, name)
+        yield build_command(f"kill the ZooKeeper process in {name}", kill, "process", name)
+
+    title = "delete and recreate the StatefulSet"
+    recreate = partial(StorageDrillOperation, drills, ensemble)
+    args = ("storage", ensemble.name)
+    yield build_command(f"{title} (pods keep running)", partial(recreate, orphan=True), *args)
+    outage_args = (*args, "--cascade", "background", "--accept-outage")
+    yield build_command(f"{title} (with outage)", partial(recreate, orphan=False), *outage_args)

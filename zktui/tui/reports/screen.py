@@ -27,7 +27,7 @@ from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.document import build_document_rows
-from zktui.tui.widgets.footer import KeyBar
+from zktui.tui.widgets.footer import SECONDARY, KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
@@ -291,4 +291,4 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
 class RunGrid(Grid):
     """The table of past runs, whose bindings leave out marking."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("s", "sort(1)", "Sort")]
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("s", "sort(1)", "Sort", group=SECONDARY)]

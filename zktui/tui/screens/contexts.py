@@ -13,7 +13,7 @@ from textual.screen import ModalScreen
 
 from zktui.config.settings import Settings
 from zktui.core.advice.command_hints import ALL_NAMESPACES
-from zktui.session import Session
+from zktui.core.interfaces import ClusterContext
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
@@ -29,6 +29,7 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
     """A picker that returns the settings for the chosen context. The kubeconfig's current context is not changed."""
 
     ERROR_SUBJECT = "The context list"
+    CURRENT_MARK = build_cell("● current", Tone.SAFE)
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "choose", "Switch"),
         Binding("n", "namespace", "Namespace"),
@@ -39,10 +40,13 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
     ContextsScreen > #dialog { width: 96%; max-width: 110; height: 60%; border: heavy $primary; }
     """
 
-    def __init__(self, session: Session, names: ShortNames, *, asks_namespace: bool = False) -> None:
+    def __init__(
+        self, settings: Settings, cluster: ClusterContext, names: ShortNames, *, asks_namespace: bool = False
+    ) -> None:
         super().__init__()
         self._asks_namespace = asks_namespace
-        self._session = session
+        self._settings = settings
+        self._cluster = cluster
         self._grid = Grid(
             (Column("CONTEXT", min_width=20, max_width=90), Column("", min_width=9)), name_column=0, names=names
         )
@@ -53,9 +57,9 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
         yield from (pane, KeyBar())
 
     def on_mount(self) -> None:
-        current = self._session.context.name
-        names = self._session.context.contexts or (current,)
-        marks = {current: build_cell("● current", Tone.SAFE)}
+        current = self._cluster.name
+        names = self._cluster.contexts or (current,)
+        marks = {current: self.CURRENT_MARK}
         self._grid.set_rows([TableRow(name, (build_cell(name), marks.get(name, build_cell("")))) for name in names])
         self._grid.move_to(current)
         self._grid.focus()
@@ -67,7 +71,11 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
 
     def action_choose(self) -> None:
         if context := self._grid.cursor_uid:
-            self.dismiss(build_switch_settings(self._session, context, namespace=""))
+            self.dismiss(self.build_settings(context))
+
+    def build_settings(self, context: str) -> Settings:
+        """Return the settings for a context that was chosen without a namespace."""
+        return build_switch_settings(self._settings, self._cluster, context, namespace="")
 
     def action_namespace(self) -> None:
         def on_chosen(settings: Settings | None) -> None:
@@ -82,7 +90,9 @@ class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
 
     def _parse_namespace_form(self, context: str, values: FormValues) -> Settings | str:
         namespace = values["namespace"]
-        return find_namespace_error(namespace) or build_switch_settings(self._session, context, namespace)
+        return find_namespace_error(namespace) or build_switch_settings(
+            self._settings, self._cluster, context, namespace
+        )
 
 
 def find_namespace_error(namespace: str) -> str | None:
@@ -91,11 +101,11 @@ def find_namespace_error(namespace: str) -> str | None:
     return "Invalid namespace. Use lowercase letters, digits and hyphens."
 
 
-def build_switch_settings(session: Session, context: str, namespace: str) -> Settings:
+def build_switch_settings(settings: Settings, cluster: ClusterContext, context: str, namespace: str) -> Settings:
     """Return the settings for another context and namespace. An empty namespace is the context's default."""
     return replace(
-        session.settings,
-        context=context if session.context.contexts else None,  # None for in-cluster credentials
+        settings,
+        context=context if cluster.contexts else None,  # None for in-cluster credentials
         namespace=None if namespace in ("", ALL_NAMESPACES) else namespace,
         all_namespaces=namespace == ALL_NAMESPACES,
         ensemble=None,

@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
 from textual import events
-from textual.app import ComposeResult, SystemCommand
+from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
@@ -46,8 +46,8 @@ from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.textual_internals import render_only_changed_lines
 from zktui.tui.support.theme import Tone, apply_context_color
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
-from zktui.tui.widgets.command_palette import ViewCommand
-from zktui.tui.widgets.footer import KeyBar
+from zktui.tui.widgets.command_palette import Command, ViewCommand
+from zktui.tui.widgets.footer import SECONDARY, KeyBar
 from zktui.tui.widgets.table import Grid
 from zktui.tui.znodes.pane import ZnodePane
 
@@ -64,15 +64,17 @@ WIDE_WIDTH = 160
 PANE_KEYS = Binding.Group("Panes")
 TABS = (("ensemble", "1 Ensemble"), ("logs", "2 Logs"), ("znodes", "3 Znodes"), ("checks", "4 Checks"))
 MAIN_VIEWS = {
-    **{name.capitalize(): f"focus_pane('{name}')" for name in ("ensemble", "nodes", "logs")},
-    "Dashboard": "dashboard",
-    "Incident": "incident",
     "Problems": "problems",
+    "Incident": "incident",
+    "Dashboard": "dashboard",
+    **{name.capitalize(): f"focus_pane('{name}')" for name in ("logs", "znodes", "ensemble", "nodes")},
     "PDB details": "budget",
     "Context, namespace": "app.contexts",
 }
 """The actions that the palette offers on every screen, by their titles."""
-CHANGING_KEYS = ("m", "t", "exclamation_mark")
+CHANGING_KEYS = ("m", "exclamation_mark")
+MEMBER_ACTIONS = ("restart", "shell")
+"""The actions that the palette lists with the member's name, and not by their keys."""
 
 
 class MainScreen(CancelOnRemoveMixin, Screen[None]):
@@ -85,21 +87,20 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     ERROR_SUBJECT = "The main screen"
     has_own_top_line = True
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("greater_than_sign", "lesson('next')", "Next lesson", key_display=">"),
-        Binding("less_than_sign", "lesson('back')", "Previous lesson", key_display="<"),
-        Binding("ctrl+t", "lesson('hide')", "Hide lesson"),
+        Binding("greater_than_sign", "lesson('next')", "Next lesson"),
+        Binding("less_than_sign", "lesson('back')", "Previous lesson", group=SECONDARY),
+        Binding("ctrl+t", "lesson('hide')", "Hide lesson", group=SECONDARY),
         Binding("ctrl+y", "lesson('copy')", "Copy kubectl command", show=False),
         Binding("exclamation_mark", "lesson('trigger')", "Trigger incident", show=False),
-        Binding("m", "maintain", "Maintain"),
+        Binding("K", "look_elsewhere", "Context, namespace"),
         Binding("u", "unfinished", "Unfinished run"),
         Binding("u", "other_run", "Show run", show=False),
-        Binding("H", "dashboard", "Dashboard"),
+        Binding("V", "problems", "Problems"),
+        Binding("i", "incident", "Incident"),
+        Binding("m", "maintain", "Maintain"),
         Binding("enter", "details", "Details"),
         Binding("d", "details", "Details", show=False),
-        Binding("R", "restart", "Restart"),
-        Binding("l", "member_logs", "Member's logs", show=False),
-        Binding("t", "shell", "Shell", show=False),
-        Binding("z", "zoom", "Zoom"),
+        Binding("H", "dashboard", "Dashboard"),
         Binding("e", "ensembles", "Ensembles"),
         Binding("1", "focus_pane('ensemble')", "Ensemble", group=PANE_KEYS),
         Binding("2", "focus_pane('logs')", "Logs", group=PANE_KEYS),
@@ -108,10 +109,11 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("5", "runs", "Runs", group=PANE_KEYS),
         Binding("r", "runs", "Runs", show=False),
         Binding("n", "focus_pane('nodes')", "Nodes", group=PANE_KEYS),
-        Binding("i", "incident", "Incident", show=False),
-        Binding("V", "problems", "Problems", show=False),
+        Binding("R", "restart", "Restart"),
+        Binding("t", "shell", "Shell"),
+        Binding("l", "member_logs", "Member's logs", group=SECONDARY),
+        Binding("z", "zoom", "Zoom", group=SECONDARY),
         Binding("B", "budget", "PDB details", show=False),
-        Binding("K", "look_elsewhere", "Context, namespace"),
         Binding("K", "app.contexts", "Context, namespace", show=False),
         Binding("Z", "toggle_time_zone", "Local time or UTC", show=False),
         Binding("tab", "app.focus_next", "Next pane", show=False),
@@ -499,28 +501,44 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         event.stop()
         self.action_focus_pane(self._pane_before_checks)
 
-    def get_palette_commands(self) -> Iterable[SystemCommand]:
-        """Yield this screen's palette commands that have no key binding."""
+    def get_palette_commands(self) -> Iterable[Command]:
+        """Yield this screen's palette commands that need no key binding."""
         if self._empty_state is not None:  # without an ensemble, offer to deploy one
             yield from self._iter_operation_commands(ensemble=None)
             return
 
-        key = self.ensemble.key if self.ensemble is not None else None
-        flags = ("--ensemble", key.name) if key is not None else ()
-        command = command_hints.format_zktui("check", *flags, namespace=key.namespace if key is not None else "")
-        yield ViewCommand("Run all checks", command, self._make_check_command())
-        for chapter in Chapter:
-            name = f"Run checks: {int(chapter)} {chapter.title}"
-            yield ViewCommand(name, f"{command} {int(chapter)}", self._make_check_command(chapter))
-
+        if (pod := self._selected_member) is not None:
+            yield from self._iter_member_commands(pod)
         node = self._painter.view.get_node(self.selected_node)
         if node is not None and not self._session.settings.read_only:
             cordon = partial(self._open_details, node, asks_cordon=True)
-            yield SystemCommand(f"Cordon {node.name}", "The selected node. Its pods keep running", cordon)
-
+            yield Command(f"Cordon {node.name}", "The selected node. Its pods keep running", cordon)
+        yield from self._iter_check_commands()
         yield from self._iter_operation_commands(self.ensemble)
 
-    def _iter_operation_commands(self, ensemble: EnsembleView | None) -> Iterable[SystemCommand]:
+    def _iter_member_commands(self, pod: Pod) -> Iterable[Command]:
+        """Yield the commands of `MEMBER_ACTIONS`. Unlike their keys, they work whichever pane has the focus."""
+        if self._can_restart:
+            restart = partial(self._review_restart, pod)
+            line = command_hints.format_restart(pod.namespace, pod.name)
+            yield Command(f"Restart {pod.name}", "Restart the selected member (R)", restart, command_line=line)
+        if self._session.settings.allows_shell:
+            shell = partial(self._open_shell, pod)
+            yield Command(f"Shell in {pod.name}", "Open a shell in its container (t)", shell)
+
+    def _iter_check_commands(self) -> Iterable[Command]:
+        key = self.ensemble.key if self.ensemble is not None else None
+        flags = ("--ensemble", key.name) if key is not None else ()
+        line = command_hints.format_zktui("check", *flags, namespace=key.namespace if key is not None else "")
+        yield ViewCommand(
+            "Run all checks", "Look for risks in the setup", self._make_check_command(), command_line=line
+        )
+        for chapter in Chapter:
+            title = f"Run checks: {int(chapter)} {chapter.title}"
+            run_chapter = self._make_check_command(chapter)
+            yield ViewCommand(title, "", run_chapter, command_line=f"{line} {int(chapter)}", is_minor=True)
+
+    def _iter_operation_commands(self, ensemble: EnsembleView | None) -> Iterable[Command]:
         return iter_operation_commands(
             get_app(self),
             self._session,
@@ -609,8 +627,13 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         """The node under the cursor if the nodes are focused, and otherwise the node of the selected member, or ""."""
         if self._active_pane == "nodes":
             return self._nodes_pane.grid.cursor_name
+        pod = self._selected_member
+        return pod.node if pod is not None else ""
+
+    @property
+    def _selected_member(self) -> Pod | None:
         uid = self._ensemble_pane.grid.cursor_uid
-        return next((pod.node for pod in self._painter.view.pods if pod.uid == uid), "")
+        return next((pod for pod in self._painter.view.pods if pod.uid == uid), None)
 
     def action_details(self) -> None:
         if (subject := self._get_object_under_cursor()) is not None:
@@ -622,10 +645,13 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self.action_focus_pane("logs")
 
     def action_shell(self) -> None:
+        if isinstance(pod := self._get_object_under_cursor(), Pod):
+            self._open_shell(pod)
+
+    def _open_shell(self, pod: Pod) -> None:
         from zktui.tui.ensemble.shell import open_shell  # noqa: PLC0415  # lazy import
 
-        pod = self._get_object_under_cursor()
-        if isinstance(pod, Pod) and self.ensemble is not None:
+        if self.ensemble is not None:
             open_shell(get_app(self), self._session, self.ensemble.ensemble, pod)
 
     @property

@@ -169,6 +169,13 @@ def _linearize_srgb(channel: float) -> float:
     return channel / 12.92 if channel <= 0.04045 else ((channel + 0.055) / 1.055) ** 2.4
 
 
+def adapt_variables(variables: dict[str, str], theme: Theme) -> dict[str, str]:
+    """Return a theme's CSS variables as the tones need them."""
+    if theme.ansi:  # the terminal's own 16 colors
+        return variables | ANSI_VARIABLES
+    return ensure_contrast(variables, dark=theme.dark)
+
+
 def ensure_contrast(variables: Mapping[str, str], *, dark: bool) -> dict[str, str]:
     """Return a theme's variables with the text colors adjusted to be readable. Not for ANSI themes."""
     colors = {name: Color.parse(variables[name]) for name in (*BACKGROUND_VARIABLES, *TEXT_VARIABLES, "primary")}

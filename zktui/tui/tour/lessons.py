@@ -195,7 +195,7 @@ LESSONS = (
         "zktui waits for each member to rejoin before it restarts the next one.",
         (
             LessonStep(
-                instruction="Press `:`, type `restart` and press `enter`. "
+                instruction="Press `:`, type `restart all` and press `enter`. "
                 "In the preview, press `enter` to start and `y` to confirm. When the restart is done, press `esc`.",
                 kubectl="rollout restart statefulset/zk",
                 is_done=_are_all_replaced,

@@ -7,7 +7,7 @@ from typing import cast
 
 from msgspec import Struct
 from textual import events
-from textual.binding import ActiveBinding
+from textual.binding import ActiveBinding, Binding
 from textual.content import Content
 from textual.screen import Screen
 from textual.signal import Signal
@@ -37,11 +37,18 @@ KEY_LABELS = {
     "minus": "-",
     "full_stop": ".",
     "comma": ",",
+    "asterisk": "*",
+    "backspace": "⌫",
+    "delete": "del",
+    "equals_sign": "=",
+    "greater_than_sign": ">",
+    "less_than_sign": "<",
+    "vertical_line": "|",
 }
 
-
-DROPPED_FIRST = ("Sort", "Copy name", "Zoom")
-"""The descriptions of the hints that are dropped first when space is short. Clicking a header also sorts."""
+SECONDARY = Binding.Group("Secondary")
+"""The group for keys of little use. The footer shows them last, even if they belong to the focused widget."""
+PINNED_ACTIONS = ("help", "quit")
 
 
 class KeyHint(Struct, frozen=True):
@@ -53,11 +60,13 @@ class KeyHint(Struct, frozen=True):
     click_key: str
     """The key to simulate for a click."""
     enabled: bool
-    owner: str
-    """The class name of the widget or screen that has the binding."""
+    owner: type[object]
+    """The class of the widget or screen that has the binding."""
+    action: str
     show: bool
     group: str = ""
-    """When space is short, the hints of a group are merged into one entry with this name."""
+    """The footer merges the hints of a group into one entry with this name."""
+    is_secondary: bool = False
 
 
 def format_key(key: str) -> str:
@@ -69,28 +78,32 @@ def format_key(key: str) -> str:
 
 def build_key_hints(bindings: Iterable[ActiveBinding], *, every_key: bool = False) -> tuple[KeyHint, ...]:
     """Build one hint for each action, in the order of the bindings: the focused widget's come first."""
-    by_action: dict[tuple[str, str], list[ActiveBinding]] = {}
+    by_action: dict[tuple[type[object], str], list[ActiveBinding]] = {}
     for active in bindings:
-        if active.binding.description and not active.binding.system:
-            owner = type(active.node).__name__
-            by_action.setdefault((owner, active.binding.action), []).append(active)
+        is_common = not active.binding.key.startswith("super+")  # few terminals send it
+        if active.binding.description and is_common and not active.binding.system:
+            by_action.setdefault((type(active.node), active.binding.action), []).append(active)
 
     return tuple(_build_key_hint(owner, group, every_key=every_key) for (owner, _), group in by_action.items())
 
 
-def _build_key_hint(owner: str, same_action: Sequence[ActiveBinding], *, every_key: bool) -> KeyHint:
-    bindings = [active.binding for active in same_action]
+def _build_key_hint(owner: type[object], same_action: Sequence[ActiveBinding], *, every_key: bool) -> KeyHint:
     # The app's ctrl+q binding is hidden, so prefer a binding with `show` to represent the action.
-    first = next((binding for binding in bindings if binding.show), bindings[0])
+    bindings = sorted((active.binding for active in same_action), key=lambda binding: not binding.show)
+    first = bindings[0]
     labels = (format_key(binding.key) for binding in bindings if every_key or binding.show == first.show)
+    keys = " ".join(dict.fromkeys(labels))
+    is_secondary = first.group == SECONDARY
     return KeyHint(
-        keys=first.key_display or " ".join(dict.fromkeys(labels)),
+        keys=keys if every_key else first.key_display or keys,
         description=first.description,
         click_key=first.key,
         enabled=same_action[0].enabled,
         owner=owner,
+        action=first.action,
         show=first.show,
-        group=first.group.description if first.group is not None else "",
+        group="" if first.group is None or is_secondary else first.group.description,
+        is_secondary=is_secondary,
     )
 
 
@@ -122,7 +135,7 @@ def collapse_digit_ranges(keys: str) -> str:
 
 
 class KeyBar(Widget):
-    """The footer of every screen. Hints that do not fit are listed on the help screen."""
+    """The footer of every screen. It follows the order of the bindings, so list those by their use."""
 
     DEFAULT_CSS = """
     KeyBar { dock: bottom; height: 1; width: 1fr; background: $footer-background; padding: 0 1; text-wrap: nowrap; }
@@ -155,20 +168,10 @@ class KeyBar(Widget):
             self.refresh()
 
     def _fit_hints(self, width: int) -> tuple[KeyHint, ...]:
-        """Return the hints that fit into `width` cells.
-
-        If not all fit, try without `DROPPED_FIRST`, then merge the groups and drop hints from the end. Quit and Help,
-        which lists every key, are always shown.
-        """
-        if _measure_hints(self._hints) <= width:
-            return self._hints
-        main_hints = tuple(hint for hint in self._hints if hint.description not in DROPPED_FIRST)
-        if _measure_hints(main_hints) <= width:
-            return main_hints
-
-        pinned = tuple(hint for hint in self._hints if hint.description in ("Help", "Quit"))
-        hints = list(merge_groups([hint for hint in self._hints if hint not in pinned]))
-        hints.sort(key=lambda hint: hint.description in DROPPED_FIRST)
+        """Return the first hints that fit into `width` cells, and always Quit and Help, which lists every key."""
+        pinned = [hint for action in PINNED_ACTIONS for hint in self._hints if hint.action == action]
+        others = merge_groups([hint for hint in self._hints if hint not in pinned])
+        hints = sorted(others, key=lambda hint: hint.is_secondary)
         while hints and _measure_hints((*hints, *pinned)) > width:
             hints.pop()
         return (*hints, *pinned)

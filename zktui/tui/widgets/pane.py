@@ -16,6 +16,7 @@ from textual.widgets import Input, Static
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.textual_internals import get_border_title, set_border_title_without_refresh
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
+from zktui.tui.widgets.footer import SECONDARY
 from zktui.tui.widgets.table import Grid
 from zktui.tui.widgets.text_lines import TextLines
 
@@ -86,7 +87,7 @@ class FilterBar(Input):
 class FilterPane(Pane):
     """A pane with a table or a text that `/` filters."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("slash", "filter", "Filter")]
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("slash", "filter", "Filter", group=SECONDARY)]
 
     def __init__(self, filtered: Grid | TextLines, *, id: str | None = None) -> None:  # noqa: A002  Textual's own name
         super().__init__(id=id)

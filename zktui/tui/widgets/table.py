@@ -28,6 +28,7 @@ from zktui.tui.support.text import (
     to_segments,
 )
 from zktui.tui.widgets.columns import Column, PlacedColumn, fill_width, layout_columns
+from zktui.tui.widgets.footer import SECONDARY
 from zktui.tui.widgets.line_view import LineView
 from zktui.util.short_names import ShortNames
 
@@ -102,9 +103,9 @@ class Grid(LineView, inherit_bindings=False):
         Binding("pagedown", "page(1)", "Page down", show=False),
         Binding("home", "jump(False)", "First", show=False),
         Binding("end,G", "jump(True)", "Last", show=False),
-        Binding("s", "sort(1)", "Sort"),
+        Binding("s", "sort(1)", "Sort", group=SECONDARY),
         Binding("S", "reverse_sort", "Reverse sort", show=False),
-        Binding("y", "copy_name", "Copy name"),
+        Binding("y", "copy_name", "Copy name", group=SECONDARY),
         Binding("space", "mark", "Mark", show=False),
     ]
     DEFAULT_CSS = """

@@ -18,6 +18,7 @@ from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span, elide_middle, measure_width, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
+from zktui.tui.widgets.footer import SECONDARY
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.prompt import Prompt
 from zktui.tui.znodes.bookmarks import NavigationHistory
@@ -55,33 +56,33 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
     ERROR_SUBJECT = "The znode browser"
     ERROR_HINT = "Press r to refresh."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("E", "tool('edit')", "Edit"),
-        Binding("slash", "filter", "Filter siblings", key_display="/"),
         Binding("escape", "clear_filter", "Clear filter"),
-        Binding("g", "go", "Go to"),
-        Binding("v", "cycle_format", "View as"),
-        Binding("s", "show_stat", "Stat"),
-        Binding("s", "show_data", "Data"),
-        Binding("r", "refresh", "Refresh"),
-        Binding("y", "copy", "Copy path"),
-        Binding("Y", "copy_value", "Copy value"),
-        Binding("F", "tool('find')", "Search subtree"),
-        Binding("ctrl+f", "search", "Search subtree", show=False, priority=True),
+        Binding("F", "tool('find')", "Search"),
+        Binding("ctrl+f", "search", "Search", show=False, priority=True),
+        Binding("E", "tool('edit')", "Edit"),
         Binding("C", "tool('create')", "Create"),
         Binding("D,delete", "tool('delete')", "Delete", key_display="D"),
+        Binding("g", "go", "Go to"),
+        Binding("slash", "filter", "Filter siblings"),
         Binding("U", "tool('undo')", "Undo"),
-        Binding("backspace", "back", "Back", key_display="⌫"),
-        Binding("asterisk", "bookmark", "Bookmark", key_display="*"),
-        Binding("w", "tool('save')", "Save value"),
-        Binding("T", "tool('usage')", "Subtree sizes"),
-        Binding("L", "tool('connect')", "Connection"),
-        Binding("vertical_line", "tool('pipe')", "Pipe value", key_display="|"),
-        Binding("equals_sign", "tool('compare')", "Compare", key_display="="),
-        Binding("X", "tool('export')", "Export"),
-        Binding("I", "tool('import')", "Import"),
-        Binding("A", "tool('acl')", "ACL"),
-        Binding("c", "tool('copy')", "Copy to"),
-        Binding("M", "tool('move')", "Move to"),
+        Binding("s", "show_stat", "Stat"),
+        Binding("s", "show_data", "Data"),
+        Binding("v", "cycle_format", "View as"),
+        Binding("r", "refresh", "Refresh"),
+        Binding("y", "copy", "Copy path"),
+        Binding("Y", "copy_value", "Copy value", group=SECONDARY),
+        Binding("backspace", "back", "Back", group=SECONDARY),
+        Binding("asterisk", "bookmark", "Bookmark", group=SECONDARY),
+        Binding("w", "tool('save')", "Save value", group=SECONDARY),
+        Binding("T", "tool('usage')", "Subtree sizes", group=SECONDARY),
+        Binding("L", "tool('connect')", "Connection", group=SECONDARY),
+        Binding("vertical_line", "tool('pipe')", "Pipe value", group=SECONDARY),
+        Binding("equals_sign", "tool('compare')", "Compare", group=SECONDARY),
+        Binding("X", "tool('export')", "Export", group=SECONDARY),
+        Binding("I", "tool('import')", "Import", group=SECONDARY),
+        Binding("A", "tool('acl')", "ACL", group=SECONDARY),
+        Binding("c", "tool('copy')", "Copy to", group=SECONDARY),
+        Binding("M", "tool('move')", "Move to", group=SECONDARY),
     ]
     DEFAULT_CSS = """
     ZnodePane {
