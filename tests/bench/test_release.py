@@ -1,4 +1,4 @@
-"""Benchmarks against a released commit: startup, `zktui status`, and memory with 10,000 pods."""
+"""Benchmarks against a released commit: startup, `zktui status`, the help, and memory with 10,000 pods."""
 
 from __future__ import annotations
 
@@ -14,6 +14,8 @@ from tests.scenarios.cluster import ScenarioCluster
 
 SECTION = "Comparison with an earlier release"
 ROUNDS, LARGE_ROUNDS = 21, 3
+HELP_ROUNDS = 3
+HELP_PRESSES = 7
 
 
 def test_release_start_and_status(small_cluster: ScenarioCluster, sources: dict[str, Path], page: ResultsPage) -> None:
@@ -29,6 +31,31 @@ def test_release_start_and_status(small_cluster: ScenarioCluster, sources: dict[
     page.add(SECTION, "Time until the members are shown", "s", wall["checkout"][1:], {RELEASE: wall[RELEASE][1:]})
     page.add(SECTION, "CPU time at startup", "s", cpu["checkout"][1:], {RELEASE: cpu[RELEASE][1:]})
     add_cost_rows(page, SECTION, "`zktui status`", status["checkout"][1:], {RELEASE: status[RELEASE][1:]})
+
+
+def test_release_help(small_cluster: ScenarioCluster, sources: dict[str, Path], page: ResultsPage) -> None:
+    cpu = defaultdict(list)
+    for _ in range(page.get_rounds(HELP_ROUNDS)):
+        for version, source in sources.items():
+            cpu[version] += measure_help_cpu({**tools.build_env(small_cluster), **build_import_env(source)})
+    page.add(SECTION, "CPU time to open the help", "ms", cpu["checkout"], {RELEASE: cpu[RELEASE]})
+
+
+def measure_help_cpu(environment: dict[str, str]) -> list[float]:
+    """Return the milliseconds of CPU time for each opening of the help, including the work just after its paint."""
+    program = tools.start_zktui(env=environment)
+    program.wait("roles", tools.shows_roles)
+    time.sleep(3)
+    samples = []
+    for _ in range(HELP_PRESSES):
+        before = resource_usage.read_cpu_time(program.pid)
+        program.wait("the help", lambda screen: tools.ZKTUI_HELP_TEXT in screen, since=program.press("?"))
+        time.sleep(0.2)
+        samples.append((resource_usage.read_cpu_time(program.pid) - before) * 1000)
+        program.wait("the members", lambda screen: tools.ZKTUI_HELP_TEXT not in screen, since=program.press("\x1b"))
+        time.sleep(0.3)
+    program.close("q")
+    return samples
 
 
 def test_release_memory_with_many_pods(

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 from textual.pilot import Pilot
-from textual.widgets import Static
 
 from tests.ui.checks import sample_reports
 from tests.ui.checks.driver import get_pane, is_checking, open_checks_pane, read_details, run_checks_in_pane, select_row
@@ -342,8 +341,8 @@ async def test_keys_are_listed_in_footer_and_help(world: FakeWorld, session: Ses
             assert expected in footer
         await pilot.press("question_mark")
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, HelpScreen))
-        text = "\n".join(str(widget.content) for widget in pilot.app.screen.query(Static))
-        for expected in ("Passed", "Checks", "Runs"):
+        text = read_screen(pilot)
+        for expected in ("passed checks", "Run all checks", "past runs"):
             assert expected in text
 
 

@@ -80,12 +80,11 @@ async def test_too_small_screen_closes_if_terminal_grew_during_prompt(tmp_path: 
 
 
 async def test_help_lists_run_commands_on_first_page(tmp_path: Path) -> None:
-    """The scroll keys share one line. Listed separately, they would fill the first page of the smallest terminal."""
     async with start_wizard(tmp_path, run_state="gates", size=SMALL) as wizard:
         await wizard.press("question_mark")
         await wizard.wait_for_screen(HelpScreen)
         text = read_screen(wizard.pilot)
-        assert all(expected in text for expected in ("Pause", "Skip", "Note", "Abort", "Logs", "Detach"))
+        assert all(expected in text for expected in ("Pause", "Skip", "a note", "Abort", "logs", "run continues"))
 
 
 @pytest.mark.sweep(keep=1)

@@ -13,6 +13,7 @@ from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
 from tests.ui.helpers import get_app, get_main_screen, read_screen, record_exits, wait_for_paint, wait_until
+from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from zktui.config.settings import UserConfig
 from zktui.core.interfaces.deltas import Reset, SourceKind
 from zktui.core.kube.objects import ContainerExit, StatefulSet
@@ -324,7 +325,8 @@ async def test_no_line_is_wider_than_terminal(world: FakeWorld, session: Session
 # -- keys
 
 
-async def test_footer_lists_available_keys_by_their_use(world: FakeWorld, session: Session) -> None:
+async def test_footer_lists_available_keys_by_their_use(world: FakeWorld, tmp_path: Path) -> None:
+    session = make_shared_session(world, FakeSharedClient(), tmp_path)
     async with ZktuiApp(session).run_test(size=(200, 36)) as pilot:
         await wait_for_paint(pilot)
         footer = read_screen(pilot).splitlines()[-1]
@@ -347,7 +349,8 @@ async def test_footer_lists_available_keys_by_their_use(world: FakeWorld, sessio
             assert all(hint in footer for hint in (own_hint, "V problems", "i incident"))
 
 
-async def test_narrow_footer_has_the_main_tasks(world: FakeWorld, session: Session) -> None:
+async def test_narrow_footer_has_the_main_tasks(world: FakeWorld, tmp_path: Path) -> None:
+    session = make_shared_session(world, FakeSharedClient(), tmp_path)
     async with ZktuiApp(session).run_test(size=NARROW) as pilot:
         await wait_for_paint(pilot)
         assert "V problems  i incident  m maintain" in read_screen(pilot).splitlines()[-1]

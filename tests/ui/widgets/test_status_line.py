@@ -78,6 +78,7 @@ def test_merge_groups_collapses_group_into_one_hint() -> None:
         ]
     )
     assert [(key.keys, key.description) for key in merge_groups(keys)] == [("m", "Maintain"), ("1 2", "Panes")]
+    assert merge_groups(keys[:2]) == keys[:2], "a lone member keeps its own name"
 
 
 @pytest.mark.parametrize(

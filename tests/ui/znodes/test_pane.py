@@ -214,11 +214,11 @@ async def test_changed_data_appears_on_recheck(
 async def test_footer_lists_available_keys(world: FakeWorld, session: Session) -> None:
     async with open_znode_pane(world, session, *KAFKA_PATHS, size=(200, 20)) as (driver, pilot):
         common_hints = ["refresh", "copy path", "copy value", "bookmark", "save value", "pipe value"]
-        assert driver.list_footer_hints() == ["open", "filter siblings", "go to", "view as", "stat", *common_hints]
+        assert driver.list_footer_hints() == ["open", "go to", "filter siblings", "stat", "view as", *common_hints]
         await driver.press(pilot, "s", "slash")
         assert driver.list_footer_hints() == ["done", "cancel"]
         await driver.press(pilot, "b", "enter")
-        assert driver.list_footer_hints() == ["open", "filter siblings", "clear filter", "go to", "data", *common_hints]
+        assert driver.list_footer_hints() == ["open", "clear filter", "go to", "filter siblings", "data", *common_hints]
 
 
 async def test_session_is_reopened_on_current_pods_only_after_failure(

@@ -165,7 +165,7 @@ async def test_create_adds_znode_and_selects_it(world: FakeWorld, memory: FakeSh
 async def test_read_only_mode_disables_edit_keys(world: FakeWorld, memory: FakeSharedClient, tmp_path: Path) -> None:
     session = make_shared_session(world, memory, tmp_path, read_only=True)
     async with open_znode_pane(world, session, size=(250, 20)) as (driver, pilot):
-        assert "search subtree" in driver.list_footer_hints()
+        assert "search" in driver.list_footer_hints()
         assert not {"edit", "create", "delete", "undo"} & set(driver.list_footer_hints())
         await driver.press(pilot, "down", "E", "C", "D", "delete", "U")
         assert not driver.app.query_one(Input).has_focus

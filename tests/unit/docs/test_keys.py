@@ -15,7 +15,9 @@ import zktui.tui
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "keys.md"
 SECTIONS = {
     "Everywhere": "ZktuiApp Palette HelpScreen TooSmallScreen LogsScreen FaultMenuScreen",
-    "Tables, trees and text": "Grid FilterPane FilterBar TextLines NodeTable LogView ZnodeTree DataView Page _HelpPage",
+    "Tables, trees and text": (
+        "Grid FilterPane FilterBar EnsemblePane NodesPane TextLines NodeTable LogView ZnodeTree DataView Page _HelpPage"
+    ),
     "Main screen": "MainScreen",
     "Details": "DetailsScreen",
     "Server replies": "RepliesScreen",

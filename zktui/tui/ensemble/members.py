@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from typing import ClassVar
 
 from textual import on
 from textual.app import ComposeResult
+from textual.binding import BindingType
 
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.diagnosis.exits import judge_exit
@@ -32,7 +34,7 @@ from zktui.tui.support.text import Span, measure_width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.document import STYLE_TONES
-from zktui.tui.widgets.pane import GridPane
+from zktui.tui.widgets.pane import SECONDARY_FILTER, GridPane
 from zktui.tui.widgets.status_line import StatusBar, StatusLine, StatusPart
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
 from zktui.util.short_names import COMPACT_WIDTH
@@ -267,6 +269,7 @@ def _build_gap_span(gap: CounterGap, width: int) -> Span:
 class EnsemblePane(GridPane):
     """Shows the members by ordinal, the details of the member at the cursor, and the ensemble's load."""
 
+    BINDINGS: ClassVar[list[BindingType]] = [SECONDARY_FILTER]
     ERROR_SUBJECT = "The member list"
     SHOWS_FULL_NAME = False
     DEFAULT_CSS = """

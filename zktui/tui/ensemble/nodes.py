@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from functools import lru_cache
+from typing import ClassVar
 
 from msgspec import Struct
+from textual.binding import BindingType
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces.deltas import SourceKind
@@ -15,7 +17,7 @@ from zktui.tui.ensemble.members import is_stale
 from zktui.tui.support.text import Span, join_spans
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
-from zktui.tui.widgets.pane import GridPane
+from zktui.tui.widgets.pane import SECONDARY_FILTER, GridPane
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
 from zktui.util.short_names import COMPACT_WIDTH
 from zktui.util.text import format_age
@@ -102,6 +104,7 @@ class _CachedRow(Struct):
 class NodesPane(GridPane):
     """Shows all nodes of the cluster."""
 
+    BINDINGS: ClassVar[list[BindingType]] = [SECONDARY_FILTER]
     ERROR_SUBJECT = "The node list"
     DEFAULT_CSS = """
     NodesPane > ErrorNotice { max-height: 2; }

@@ -88,8 +88,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     has_own_top_line = True
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("greater_than_sign", "lesson('next')", "Next lesson"),
-        Binding("less_than_sign", "lesson('back')", "Previous lesson", group=SECONDARY),
-        Binding("ctrl+t", "lesson('hide')", "Hide lesson", group=SECONDARY),
+        Binding("less_than_sign", "lesson('back')", "Previous lesson"),
+        Binding("ctrl+t", "lesson('hide')", "Hide lesson"),
         Binding("ctrl+y", "lesson('copy')", "Copy kubectl command", show=False),
         Binding("exclamation_mark", "lesson('trigger')", "Trigger incident", show=False),
         Binding("K", "look_elsewhere", "Context, namespace"),

@@ -108,15 +108,17 @@ def _build_key_hint(owner: type[object], same_action: Sequence[ActiveBinding], *
 
 
 def merge_groups(hints: Sequence[KeyHint]) -> tuple[KeyHint, ...]:
-    """Merge each group into one hint, at the position of its first member."""
+    """Merge each group of several hints into one, at the position of its first member."""
     merged: dict[str, KeyHint] = {}
     for hint in hints:
         name = f"group {hint.group}" if hint.group else f"{hint.owner} {hint.description}"
         existing = merged.get(name)
         if existing is None:
-            merged[name] = replace(hint, description=hint.group or hint.description)
+            merged[name] = hint
         else:
-            merged[name] = replace(existing, keys=f"{existing.keys} {hint.keys}")
+            merged[name] = replace(
+                existing, keys=f"{existing.keys} {hint.keys}", description=hint.group or hint.description
+            )
     return tuple(
         replace(hint, keys=collapse_digit_ranges(hint.keys)) if hint.group else hint for hint in merged.values()
     )

@@ -22,6 +22,8 @@ from zktui.tui.widgets.text_lines import TextLines
 
 FULL_FRAME_HEIGHT = 30
 """The terminal height from which a frame has a bottom edge. The app gives lower screens the CSS class `-low`."""
+SECONDARY_FILTER = Binding("slash", "filter", "Filter", group=SECONDARY)
+"""For a `FilterPane` with few rows, so that the footer shows the screen's keys first."""
 
 
 class Pane(ErrorBoundaryMixin, Vertical):
@@ -87,7 +89,7 @@ class FilterBar(Input):
 class FilterPane(Pane):
     """A pane with a table or a text that `/` filters."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("slash", "filter", "Filter", group=SECONDARY)]
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("slash", "filter", "Filter")]
 
     def __init__(self, filtered: Grid | TextLines, *, id: str | None = None) -> None:  # noqa: A002  Textual's own name
         super().__init__(id=id)
