@@ -275,12 +275,12 @@ def _load_config(settings: Settings) -> UserConfig:
 
 def resolve_context(settings: Settings) -> ClusterContext:
     """Connect to the cluster that the settings select, and return its context. Raises ZktuiError."""
-    with contextlib.closing(_connect(settings, _load_config(settings))) as connection:
+    with contextlib.closing(_connect(settings, _load_config(settings), watches=False)) as connection:
         return connection.context
 
 
-def _connect(settings: Settings, config: UserConfig) -> ClusterConnection:
-    """Connect to the cluster.
+def _connect(settings: Settings, config: UserConfig, *, watches: bool = True) -> ClusterConnection:
+    """Connect to the cluster. With `watches`, the first lists of a session are requested meanwhile.
 
     Call this before any event loop or UI starts, so that a wrong context is reported in the terminal and Ctrl-C ends a
     long wait.
@@ -289,11 +289,17 @@ def _connect(settings: Settings, config: UserConfig) -> ClusterConnection:
 
     connection = connect(settings.kubeconfig, settings.context, settings.namespace, rules=config.rules)
     try:
+        if watches:
+            connection.request_lists(_get_watched_namespace(settings, connection))
         connection.prepare()
     except BaseException:
         connection.close()
         raise
     return connection
+
+
+def _get_watched_namespace(settings: Settings, connection: ClusterConnection) -> str | None:
+    return None if settings.all_namespaces else connection.context.namespace
 
 
 def _build_write_checker(client: PodMemberClient, clock: Clock) -> SessionWriteChecker:
@@ -344,7 +350,7 @@ async def open_session(
         changes=store.subscribe,
         limits=member_client.limits,
     )
-    namespace = None if settings.all_namespaces else connection.context.namespace
+    namespace = _get_watched_namespace(settings, connection)
     sources: list[DeltaSource] = list(connection.create_sources(namespace))
     if poll:
         sources.append(watcher)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 from zktui.clients.kube.api.dynamic_client import HttpDynamicClient
+from zktui.clients.kube.api.early_list import EarlyList
 from zktui.clients.kube.api.event_recorder import HttpEventRecorder
 from zktui.clients.kube.api.heartbeat import Heartbeat
 from zktui.clients.kube.api.pod_logs import PodLogSource
@@ -21,7 +23,7 @@ from zktui.clients.kube.api.resources import (
     with_overrides,
 )
 from zktui.clients.kube.api.typed_client import HttpKubeClient
-from zktui.clients.kube.api.watch import WatchIntervals, WatchSource
+from zktui.clients.kube.api.watch import WatchIntervals, WatchSource, request_list
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.rest.cluster_clock import ClusterClock
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
@@ -29,6 +31,7 @@ from zktui.clients.kube.rest.transport import RetryBudget, Timeouts, Transport
 from zktui.clients.kube.streaming.pod_exec import HttpPodExecutor
 from zktui.clients.kube.streaming.portforward import PortForwardDialer
 from zktui.core.advice.command_hints import ConnectionFlags
+from zktui.core.cache.view import REQUIRED_SOURCES
 from zktui.core.interfaces import Clock, ClusterContext, DeltaSource, Rejection, Success
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.overrides import OverrideRule
@@ -64,6 +67,16 @@ class ClusterConnection:
         self.connection_flags: ConnectionFlags = endpoint.connection_flags
         """The flags that a command line needs to reach this cluster."""
         self._rules = tuple(rule for rule in rules if rule.matches_context(self.context.name))
+        self._resources: dict[SourceKind, Resource[Any, Any]] = {
+            SourceKind.NODES: NODES,
+            SourceKind.PODS: with_overrides(self._rules, STATEFULSET_PODS),
+            SourceKind.STATEFULSETS: with_overrides(self._rules, STATEFULSETS),
+            SourceKind.BUDGETS: BUDGETS,
+            SourceKind.CLAIMS: CLAIMS,
+            SourceKind.VOLUMES: VOLUMES,
+            SourceKind.OTHER_PODS: build_server_pods_resource(self._rules),
+        }
+        self._early_lists: dict[tuple[SourceKind, str | None], EarlyList] = {}
         self.cluster = HttpKubeClient(self._transport, self._rules, self._make_watch)
         self.event_recorder = HttpEventRecorder(self._transport)
         self.logs = PodLogSource(self._transport)
@@ -72,6 +85,16 @@ class ClusterConnection:
         self.executor = HttpPodExecutor(endpoint, clock)
         self.version = ""
         """The API server's version, such as v1.37.2. It is set by `prepare`."""
+
+    def request_lists(self, namespace: str | None) -> None:
+        """Load credentials as `prepare` does, and send the first requests of `create_sources` without waiting.
+
+        Call it before `prepare`, so that the lists travel beside its request.
+        """
+        self._endpoint.prepare()
+        for kind in REQUIRED_SOURCES:
+            request = partial(request_list, self._transport, self._resources[kind], namespace)
+            self._early_lists[kind, namespace] = EarlyList(request, self.clock)
 
     def prepare(self) -> None:
         """Load credentials and check that the API server responds.
@@ -128,23 +151,20 @@ class ClusterConnection:
 
         Pods have two sources, so that StatefulSet pods arrive at once, however many other pods must be scanned.
         """
-        resources = {
-            SourceKind.NODES: NODES,
-            SourceKind.PODS: with_overrides(self._rules, STATEFULSET_PODS),
-            SourceKind.STATEFULSETS: with_overrides(self._rules, STATEFULSETS),
-            SourceKind.BUDGETS: BUDGETS,
-            SourceKind.CLAIMS: CLAIMS,
-            SourceKind.VOLUMES: VOLUMES,
-            SourceKind.OTHER_PODS: build_server_pods_resource(self._rules),
-        }
         scope = namespace or ""
-        return tuple(
-            self.cluster.share_watch(resource, scope, self._make_watch(kind, resource, scope))
-            for kind, resource in resources.items()
-        )
+        sources: list[DeltaSource] = []
+        for kind, resource in self._resources.items():
+            watch = self._make_watch(kind, resource, scope, early_list=self._early_lists.pop((kind, namespace), None))
+            sources.append(self.cluster.share_watch(resource, scope, watch))
+        return tuple(sources)
 
     def _make_watch(
-        self, kind: SourceKind, resource: Resource[Any, Any], namespace: str, version: str = ""
+        self,
+        kind: SourceKind,
+        resource: Resource[Any, Any],
+        namespace: str,
+        version: str = "",
+        early_list: EarlyList | None = None,
     ) -> DeltaSource:
         return WatchSource(
             self._transport,
@@ -154,6 +174,7 @@ class ClusterConnection:
             namespace=namespace or None,
             intervals=self._intervals,
             version=version,
+            early_list=early_list,
         )
 
     def close(self) -> None:

@@ -15,6 +15,7 @@ from typing import Any
 from msgspec import Struct
 
 from zktui.clients.kube.api.batch_queue import BatchQueue
+from zktui.clients.kube.api.early_list import EarlyList, ListReply
 from zktui.clients.kube.api.heartbeat import Heartbeat, HeartbeatIntervals
 from zktui.clients.kube.api.resources import Resource
 from zktui.clients.kube.codec import structs
@@ -141,6 +142,14 @@ def _to_watch_error(reply: Rejection | NoResponse) -> _WatchError:
             return _WatchError(f"{reply.message} ({reply.code})", retry_after=reply.retry_after)
 
 
+def request_list(
+    transport: Transport, resource: Resource[Any, WatchedObject | None], namespace: str | None
+) -> ListReply:
+    """Request the list from which a watch of the resource starts. Blocks."""
+    path = resource.build_path(namespace)
+    return transport.list_all(path, resource.wire_type, resource.convert, resource.selector_query)
+
+
 class WatchSource:
     """The implementation of `DeltaSource` for one resource."""
 
@@ -153,9 +162,10 @@ class WatchSource:
         namespace: str | None,
         intervals: WatchIntervals,
         version: str = "",
+        early_list: EarlyList | None = None,
     ) -> None:
         """Pass the `version` of a list that the reader already has to start with `SourceHeartbeat`, not `Reset`."""
-        self._watch_args = (transport, kind, resource, namespace, intervals, version)
+        self._watch_args = (transport, kind, resource, namespace, intervals, version, early_list)
         self._heartbeat = heartbeat
         self._kind = kind
 
@@ -190,11 +200,14 @@ class _WatchThread:
         namespace: str | None,
         intervals: WatchIntervals,
         version: str,
+        early_list: EarlyList | None,
     ) -> None:
         self._queue = queue
         self._transport = transport
         self._kind = kind
         self._resource = resource
+        self._namespace = namespace
+        self._early_list = early_list
         self._path = resource.build_path(namespace)
         self._selector_query = resource.selector_query
         self._intervals = intervals
@@ -279,9 +292,9 @@ class _WatchThread:
         return delay * random.uniform(0.5, 1)  # noqa: S311 - jitter, not a secret
 
     def _list(self) -> None:
-        reply = self._transport.list_all(
-            self._path, self._resource.wire_type, self._resource.convert, self._selector_query
-        )
+        reply = self._early_list.take() if self._early_list is not None else None
+        if reply is None:
+            reply = request_list(self._transport, self._resource, self._namespace)
         if not isinstance(reply, Success):
             raise _to_watch_error(reply)
         items, self._version = reply.value

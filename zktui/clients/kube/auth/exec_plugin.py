@@ -6,6 +6,7 @@ overwrite the UI. It also only logs failures, and never renews a certificate.
 
 from __future__ import annotations
 
+import atexit
 import base64
 import json
 import os
@@ -18,6 +19,7 @@ import sys
 import time
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, cast
 
 import msgspec
@@ -119,6 +121,8 @@ def _wait_for_plugin(process: subprocess.Popen[bytes], command: str, *, foregrou
     stderr = bytearray()
     shown = 0
     waited = 0.0
+    kill = partial(_kill_plugin, process, foreground=foreground)
+    atexit.register(kill)  # A daemon thread does not reach its `finally` when the program exits.
     try:
         while True:
             exited = process.poll() is not None  # check first, so that its last output is read during the wait
@@ -136,7 +140,9 @@ def _wait_for_plugin(process: subprocess.Popen[bytes], command: str, *, foregrou
         reason = f"The credential plugin {command} was stopped: {error.strerror}."
         raise CredentialsRejectedError(reason, _RUN_IT_HINT) from None
     finally:
-        _stop_plugin(process, foreground=foreground)
+        atexit.unregister(kill)
+        with process:  # closes its pipes
+            kill()
 
 
 def _read_output(process: subprocess.Popen[bytes], output: bytearray, stderr: bytearray) -> bool:
@@ -164,15 +170,13 @@ def _read_output(process: subprocess.Popen[bytes], output: bytearray, stderr: by
     return process.returncode is not None
 
 
-def _stop_plugin(process: subprocess.Popen[bytes], *, foreground: bool) -> None:
+def _kill_plugin(process: subprocess.Popen[bytes], *, foreground: bool) -> None:
     if process.returncode is None:
         with suppress(ProcessLookupError):
             if foreground:
                 process.kill()
             else:
                 os.killpg(process.pid, signal.SIGKILL)
-    with process:  # closes its pipes
-        pass
 
 
 def _decode_stderr(stderr: bytes) -> str:
