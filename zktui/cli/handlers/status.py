@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 
 
 LEADER_TIMEOUT = 3.0
-"""Extra seconds to wait while there are followers but no leader (an election, or a leader that serves no clients)."""
+"""Extra seconds to wait while there are followers but no leader. See `_is_leader_settled`."""
 TLS_ATTEMPTS = 3
 """The number of timeouts allowed for a member that may be slow over TLS, before it is reported as unresponsive."""
 
@@ -188,11 +188,16 @@ async def _find_permission_error(session: Session, ensemble_view: EnsembleView) 
 
 
 def _is_leader_settled(view: ClusterView) -> bool:
-    """Return False while an ensemble without a quorum has both a follower and a member looking for a leader."""
+    """Return False while an ensemble without a known quorum has a follower, and its leader may still show.
+
+    That is so during an election, and while a leader that the request did not reach is checked through a follower.
+    """
     for ensemble in view.ensembles:
         if ensemble.quorum.health is QuorumHealth.QUORUM:
             continue
         roles = {member.role for member in ensemble.members}
-        if ServerMode.FOLLOWER in roles and ServerMode.LOOKING in roles:
+        may_be_unreached = ServerMode.LEADER not in roles and any(map(has_transport_error, ensemble.members))
+        is_being_checked = may_be_unreached and ensemble.quorum.health is QuorumHealth.UNKNOWN
+        if ServerMode.FOLLOWER in roles and (ServerMode.LOOKING in roles or is_being_checked):
             return False
     return True

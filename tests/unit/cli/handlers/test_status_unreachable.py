@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from tests.deadline import DEADLINE
 from tests.ui.fakes import FakeWorld
 from tests.unit.cli.handlers.status_helpers import capture_status
 from zktui.cli.handlers.status import TLS_ATTEMPTS, run_status
@@ -93,6 +94,22 @@ async def test_slow_first_tls_contact_is_retried(tmp_path: Path, tls_known: bool
     if code == 0:
         world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
     assert await task == code
+
+
+async def test_unreached_leader_is_waited_for_until_a_follower_confirms_it(tmp_path, monkeypatch):
+    monkeypatch.setattr("zktui.cli.handlers.status.LEADER_TIMEOUT", DEADLINE)
+    world = FakeWorld()
+    world.set_ensemble()
+    now = world.clock.now()
+    first, leader, last = (member.report for member in world.store.get_view().ensembles[0].members)
+    unreached = MemberReport(leader.pod, now, error="connecting timed out", duration=1.5)
+    world.store.apply((PollResult(world.key, (unreached,), now),))
+
+    task = asyncio.ensure_future(run_status(world.make_session(tmp_path)))
+    await asyncio.sleep(0.05)
+    confirmed = tuple(replace(report, leader_synced_at=now) for report in (first, last))
+    world.store.apply((PollResult(world.key, confirmed, now),))
+    assert await task == 0
 
 
 class TimedOutWorld(FakeWorld):

@@ -75,6 +75,8 @@ _SYNC_TIMEOUT = 1.0
 """Seconds for a leader to reply to a `sync` through its follower."""
 _FIRST_SYNC_WAIT = 0.3
 """Seconds that a follower's report waits for that reply if there is no recent evidence of its leader."""
+_FIRST_DIAL_GRACE = 0.25
+"""Seconds by which a leader's first reply may trail a follower's. On a slow link, all first polls are slow."""
 _PORTS_RETRY_INTERVAL = 15.0
 """Seconds until zoo.cfg is read again for the ports of a server that has never replied."""
 _SYNC_RETRY_INTERVAL = 5.0
@@ -181,7 +183,7 @@ class PodMemberClient:
         if counted_executor is not None and self._zoo_cfg is not None:
             self._tls_exec = TlsExecClient(clock, counted_executor, self._zoo_cfg)
         self._timings = TimingReader(self._zoo_cfg.read_membership) if self._zoo_cfg is not None else None
-        self._role_poller = RolePoller(dialer, clock, self._threads)
+        self._role_poller = RolePoller(dialer, clock)
         self._logged_roles = LoggedRoleCache(logs) if logs is not None else None
         self._fallback = PodAddressFallback(
             poller=self._poller,
@@ -338,6 +340,7 @@ class PodMemberClient:
     async def _poll_once(self, ensemble: Ensemble, pod: Pod, timeout: float | None, *, detail: bool) -> PollOutcome:
         sent_at = self._clock.now()
         endpoint = self._track(ensemble, pod)
+        is_first_contact = not endpoint.identified
         leader = self._leaders.setdefault(ensemble.key, _LeaderEvidence())
         leader.polls_in_flight[pod.uid] = sent_at
         max_wait = 2 * ((timeout or DEFAULT_TIMEOUT) + MAX_DIAL_WAIT)  # Exceeded only if no thread was free.
@@ -363,7 +366,7 @@ class PodMemberClient:
         if report.detail is not None and report.detail.metrics is not None:
             endpoint.record_counters(Success(report.detail.metrics, report.at))
         outcome = outcome._replace(report=endpoint.annotate(report))
-        return await self._add_leader_evidence(ensemble, pod, outcome, leader)
+        return await self._add_leader_evidence(ensemble, pod, outcome, leader, is_first_contact=is_first_contact)
 
     async def _poll_any_route(
         self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, timeout: float | None, *, detail: bool
@@ -434,7 +437,13 @@ class PodMemberClient:
         return ports is not None and (endpoint.update_ports(ports) or endpoint.admin_port != admin_port)
 
     async def _add_leader_evidence(
-        self, ensemble: Ensemble, pod: Pod, outcome: PollOutcome, leader: _LeaderEvidence
+        self,
+        ensemble: Ensemble,
+        pod: Pod,
+        outcome: PollOutcome,
+        leader: _LeaderEvidence,
+        *,
+        is_first_contact: bool = False,
     ) -> PollOutcome:
         """Add the time of the leader's last `sync` to a follower's report, if the leader cannot be polled."""
         now = self._clock.now()
@@ -451,8 +460,10 @@ class PodMemberClient:
         is_selected = leader.select_follower(pod, now)
         if is_selected and is_leader_in_doubt and now >= leader.next_sync_at:
             leader.next_sync_at = math.inf  # Only one `sync` runs at a time.
-            leader.sync_task = asyncio.ensure_future(self._sync_with_leader(ensemble, pod, leader))
-            if now - leader.get_last_sync_time(now) > EVIDENCE_MAX_AGE:
+            may_be_dialing = is_first_contact and not recently_missed
+            sync = self._sync_unless_leader_replies if may_be_dialing else self._sync_with_leader
+            leader.sync_task = asyncio.ensure_future(sync(ensemble, pod, leader))
+            if not may_be_dialing and now - leader.get_last_sync_time(now) > EVIDENCE_MAX_AGE:
                 # Wait only briefly, because this report is aging.
                 await asyncio.wait((leader.sync_task,), timeout=_FIRST_SYNC_WAIT)
 
@@ -460,6 +471,14 @@ class PodMemberClient:
         if self._clock.now() - synced_at > EVIDENCE_MAX_AGE:
             return outcome
         return outcome._replace(report=replace(outcome.report, leader_synced_at=synced_at))
+
+    async def _sync_unless_leader_replies(self, ensemble: Ensemble, follower: Pod, leader: _LeaderEvidence) -> None:
+        await self._clock.sleep(_FIRST_DIAL_GRACE)
+        now = self._clock.now()
+        if now - leader.last_seen_at <= EVIDENCE_MAX_AGE:
+            leader.next_sync_at = now
+        else:
+            await self._sync_with_leader(ensemble, follower, leader)
 
     async def _sync_with_leader(self, ensemble: Ensemble, follower: Pod, leader: _LeaderEvidence) -> None:
         reply = await self.check_leader(ensemble, follower, _SYNC_TIMEOUT)

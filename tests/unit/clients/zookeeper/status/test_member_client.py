@@ -8,6 +8,7 @@ import socket
 import threading
 import time
 from collections.abc import AsyncIterator
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -22,7 +23,7 @@ from tests.unit.clients.zookeeper.servers import (
     make_pod,
     reply_with,
 )
-from tests.unit.clocks import RealClock
+from tests.unit.clocks import FakeClock, RealClock
 from zktui.clients.zookeeper.connection.predial import DIAL_TIMEOUT
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import DialError, NoResponse, Success
@@ -180,6 +181,43 @@ async def test_slow_members_are_polled_concurrently(
     dialer.addresses |= {f"zk-{n}": server.address for n in range(12)}
     polls = (members.poll(make_ensemble(), make_pod(f"zk-{n}"), timeout=DEADLINE, detail=False) for n in range(12))
     assert {report.mode for report in await asyncio.gather(*polls)} == {ServerMode.LEADER}
+
+
+@pytest.mark.parametrize("leader_hangs", [False, True])
+async def test_slow_first_dial_puts_the_leader_in_doubt_only_if_it_stays_silent(dialer, make_server, leader_hangs):
+    clock, grace_over, leader_dialed = FakeClock(0.0), asyncio.Event(), threading.Event()
+    clock.sleep = lambda _: grace_over.wait()
+    members = PodMemberClient(dialer, clock)
+    members.check_leader = AsyncMock(return_value=NoResponse("no response", 0.0))
+    for name, role in (("zk-0", "follower"), ("zk-1", "leader")):
+        reply = load_reply(f"srvr-3.9.4-{role}").encode()
+        dialer.addresses[name] = make_server(lambda *_, reply=reply: reply).address
+    dial = dialer.dial
+
+    def dial_over_slow_link(pod, port, timeout):
+        if pod.name == "zk-1":
+            leader_dialed.wait(DEADLINE)
+        clock.time = 0.7
+        return dial(pod, port, timeout)
+
+    def start_poll(name):
+        return asyncio.create_task(members.poll(make_ensemble(), make_pod(name), DEADLINE, detail=False))
+
+    dialer.dial = dial_over_slow_link
+    leader_poll = start_poll("zk-1")
+    try:
+        assert (await start_poll("zk-0")).mode is ServerMode.FOLLOWER
+        if not leader_hangs:
+            leader_dialed.set()
+            await leader_poll
+        grace_over.set()
+        for _ in range(3):
+            await asyncio.sleep(0)
+        assert members.check_leader.called is leader_hangs
+    finally:
+        leader_dialed.set()
+        await leader_poll
+        members.close(1.0)
 
 
 async def test_config_comes_from_conf_when_sessions_are_rejected(

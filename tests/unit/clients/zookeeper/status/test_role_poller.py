@@ -23,6 +23,7 @@ from tests.unit.clients.zookeeper.servers import (
     make_pod,
 )
 from tests.unit.clocks import OffsetClock
+from tests.waiting import wait_until
 from zktui.clients.zookeeper.status import role_poller
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.clients.zookeeper.status.role_poller import (
@@ -33,6 +34,7 @@ from zktui.clients.zookeeper.status.role_poller import (
     parse_leader_reply,
 )
 from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT
+from zktui.core.interfaces import DialError
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, ServerMode
 from zktui.demo.kubelet import zk_distribution
 
@@ -195,6 +197,27 @@ async def test_stopped_server_is_unreachable(member: FakeMember) -> None:
     member.admin.close()
     member.server.close()
     assert (await member.poll()).mode is ServerMode.UNREACHABLE
+
+
+async def test_close_does_not_wait_for_a_connection_to_the_adminserver(member, monkeypatch):
+    dialing, released, finished = threading.Event(), threading.Event(), threading.Event()
+    dial = member.dialer.dial
+
+    def dial_slowly(pod, port, timeout):
+        if port == DEFAULT_ADMIN_PORT:
+            dialing.set()
+            released.wait(DEADLINE)
+            finished.set()
+            raise DialError("timed out")
+        return dial(pod, port, timeout)
+
+    monkeypatch.setattr(member.dialer, "dial", dial_slowly)
+    await member.poll()
+    await member.poll()
+    await wait_until(dialing.is_set)
+    member.members.close(2 * DEADLINE)
+    assert not finished.is_set()
+    released.set()
 
 
 async def test_safety_poll_always_uses_srvr(member: FakeMember) -> None:
