@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import re
 
+from zktui.util.partial_import import preload_submodules
+
 _INVALID_ESCAPE_PATTERN = re.compile(r"(?P<backslash>\\\\)|\\(?=u(?![0-9a-fA-F]{4}))")
 
 
 def parse_properties(text: str) -> dict[str, str]:
     """Return the settings as ZooKeeper reads them: the last value of a key wins, and values are trimmed."""
-    import javaproperties  # noqa: PLC0415  # it imports urllib.request, and most znode commands read no zoo.cfg
+    preload_submodules("javaproperties", ["reading"])  # The whole package also imports urllib.request and XML parsers.
+    from javaproperties.reading import loads  # noqa: PLC0415  # most znode commands read no zoo.cfg
 
     # Java refuses a file with an invalid \u escape. Its other settings are still worth reporting on.
     loadable = _INVALID_ESCAPE_PATTERN.sub(r"\g<backslash>", text)
-    settings = javaproperties.loads(loadable)
+    settings = loads(loadable)
     return {_clean(key): _clean(value) for key, value in settings.items()}
 
 

@@ -1,6 +1,8 @@
 """Everything that reads zoo.cfg agrees, however the file is written."""
 
 import random
+import subprocess
+import sys
 
 import pytest
 
@@ -53,3 +55,8 @@ def test_any_text_gives_settings_that_can_be_printed():
         text = "".join(rng.choices(["\\", "u", "\\u", "d800", "0", "=", " ", "\n", "\r", "#", "a"], k=12))
         assert parse_properties(f"first=1\n{text}")["first"] == "1"
         "".join(parse_properties(text).values()).encode()
+
+
+def test_reading_loads_no_xml_parser():
+    code = "import sys, zktui.util.java_properties as p; print(p.parse_properties('a=b'), 'xml' in sys.modules)"
+    assert subprocess.check_output([sys.executable, "-c", code], text=True) == "{'a': 'b'} False\n"

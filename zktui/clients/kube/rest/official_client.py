@@ -17,8 +17,8 @@ from zktui.clients.kube.net import pool, proxy_tunnel
 from zktui.clients.kube.net.deadline import WriteDeadlineConnection
 from zktui.clients.kube.net.handshake import UpgradeConnection
 from zktui.clients.kube.net.proxy import Proxy
-from zktui.clients.kube.rest.partial_import import preload_submodules
 from zktui.util import debug_log
+from zktui.util.partial_import import preload_submodules
 
 # kubernetes/__init__.py imports every subpackage, with pydantic, requests and oauthlib: 0.25 s at each start.
 preload_submodules("kubernetes", ["client.configuration", "client.rest"])
