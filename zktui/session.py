@@ -69,6 +69,8 @@ class Session:
     """None if there are no servers to connect to."""
     event_recorder: EventRecorder | None = None
     """None if there is no API server."""
+    start_first_streams: Callable[[], None] = lambda: None
+    """Starts only the streams that the UI's first frame shows. `start_streams` adds the others."""
 
     @cached_property
     def maintenance(self) -> MaintenanceService:

@@ -34,6 +34,11 @@ LAZY_MODULES = (
     "zktui.tui.maintenance",
     "zktui.tui.operations.operation_screen",
     "zktui.tui.reports.screen",
+    "zktui.tui.logs",
+    "zktui.tui.znodes",
+    "zktui.tui.checks",
+    "zktui.tui.screens.confirm_quit",
+    "textual.widgets._text_area",
     "cryptography",
     "jsonpatch",
 )

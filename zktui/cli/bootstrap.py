@@ -187,7 +187,7 @@ def _run_app(
 
         async with open_session(settings, connection, config, deferred=deferred) as session, cancel_leftover_tasks():
             # Start the streams first: the cluster responds in less time than the UI takes to import.
-            session.start_streams()
+            session.start_first_streams()
             await asyncio.to_thread(import_module, "zktui.tui.app")
             from zktui.tui.app import ZktuiApp
 
@@ -460,6 +460,7 @@ async def open_session(
         make_probe=build_probe,
         config=config,
         start_streams=feeds.start,
+        start_first_streams=lambda: feeds.start(without=(SourceKind.CLAIMS, SourceKind.VOLUMES)),
         ports=ports,
     )
     scope = settings.namespace or (command_hints.ALL_NAMESPACES if settings.all_namespaces else "")
@@ -494,18 +495,20 @@ class _SourceFeeds:
     ) -> None:
         self._store = store
         self._clock = clock
-        self._sources = sources
+        self._unstarted = sources
         self._deferred = deferred
         self._tasks: list[asyncio.Task[None]] = []
 
-    def start(self) -> None:
-        """Start the streams; a second call does nothing."""
-        if not self._tasks:
-            self._tasks = [spawn_task(self._feed(source), type(source).__name__) for source in self._sources]
-            if debug_log.is_enabled():
-                from zktui.readers.view_changes import log_view_changes
+    def start(self, without: Collection[SourceKind] = ()) -> None:
+        """Start the streams that have not been started, except those of the kinds in `without`."""
+        due = [source for source in self._unstarted if not any(kind in without for kind in source.kinds)]
+        self._unstarted = [source for source in self._unstarted if source not in due]
+        is_first_call = not self._tasks
+        self._tasks += [spawn_task(self._feed(source), type(source).__name__) for source in due]
+        if is_first_call and debug_log.is_enabled():
+            from zktui.readers.view_changes import log_view_changes
 
-                self._tasks.insert(0, spawn_task(log_view_changes(self._store), "debug log"))
+            self._tasks.insert(0, spawn_task(log_view_changes(self._store), "debug log"))
 
     async def stop(self) -> None:
         for task in self._tasks:

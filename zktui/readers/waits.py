@@ -78,8 +78,8 @@ def is_synced(view: ClusterView) -> bool:
 
 
 def is_polled(ensemble: EnsembleView) -> bool:
-    running = [member for member in ensemble.members if member.pod.phase == "Running" and not member.pod.is_terminating]
-    if any(member.report.mode is ServerMode.UNKNOWN and not member.report.error for member in running):
+    running = _list_running(ensemble)
+    if any(map(_is_unpolled, running)):
         return False
     is_late = any(map(_has_stalled, running))  # such a member may still report that its owner group is part of another
     if not is_late and all(has_transport_error(member) for member in running):
@@ -94,6 +94,12 @@ def is_polled(ensemble: EnsembleView) -> bool:
     return config is None or not any(resolve_voter_view(member, config).pending for member in serving)
 
 
+def is_awaiting_first_reply(ensemble: EnsembleView) -> bool:
+    """Return whether members are running, and none of them has responded or failed yet."""
+    running = _list_running(ensemble)
+    return bool(running) and all(map(_is_unpolled, running))
+
+
 def find_responding_uids(view: ClusterView) -> set[str]:
     return {member.pod.uid for member in _iter_members(view.polled_ensembles) if has_responded(member)}
 
@@ -105,6 +111,14 @@ def has_responded(member: Member) -> bool:
 def has_transport_error(member: Member) -> bool:
     """Return whether the request failed before it reached the member, for a reason outside the member."""
     return member.report.mode is ServerMode.UNKNOWN and bool(member.report.error)
+
+
+def _list_running(ensemble: EnsembleView) -> list[Member]:
+    return [member for member in ensemble.members if member.pod.phase == "Running" and not member.pod.is_terminating]
+
+
+def _is_unpolled(member: Member) -> bool:
+    return member.report.mode is ServerMode.UNKNOWN and not member.report.error
 
 
 def _has_stalled(member: Member) -> bool:

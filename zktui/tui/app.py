@@ -28,7 +28,6 @@ from zktui.session import Session
 from zktui.tui.ensemble.alarm import QuorumAlarm
 from zktui.tui.ensemble.top_line import HasOwnTopLine, TopLine
 from zktui.tui.operations.operation import OperationRun, OperationRunner
-from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice, build_operation_question
 from zktui.tui.screens.main import CHANGING_KEYS, MAIN_VIEWS, MEMBER_ACTIONS, MainScreen
 from zktui.tui.screens.too_small import TooSmallScreen, is_too_small
 from zktui.tui.support import timezone
@@ -45,7 +44,6 @@ from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import build_key_hints
 from zktui.tui.widgets.ordered_keys import build_key_event
 from zktui.tui.widgets.pane import FULL_FRAME_HEIGHT
-from zktui.tui.widgets.question import QuestionScreen
 from zktui.tui.widgets.suspension import SuspendableApp
 from zktui.util.bounded_read import read_regular_file
 from zktui.util.debug_log import log_notification
@@ -256,11 +254,13 @@ class ZktuiApp(SuspendableApp):
     # -- keys and commands
 
     async def on_event(self, event: events.Event) -> None:
-        """Split alt with a letter or digit into Escape followed by that key.
+        """Hold input until all panes exist, and split alt with a letter or digit into Escape followed by that key.
 
         A key pressed within 0.1 s after Escape arrives as that key with alt, because a terminal sends the same bytes
         for both. The app has no alt bindings, so the user meant the two keys.
         """
+        if isinstance(event, events.InputEvent) and self._main is not None:
+            await self._main.wait_until_started()
         if isinstance(event, events.Key) and not event.is_forwarded and _is_alt_alphanumeric(event):
             await super().on_event(build_key_event("escape", "\x1b", event.time))
             event = build_key_event(event.character or "", event.character or "", event.time)
@@ -367,6 +367,8 @@ class ZktuiApp(SuspendableApp):
             self.exit()
 
     def _confirm_quit_during_run(self, engine: Engine) -> None:
+        from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice  # noqa: PLC0415  # see action_help
+
         def on_chosen(choice: QuitChoice | None) -> None:
             if choice == "abort":
                 engine.send_command(RunCommand(CommandKind.ABORT))
@@ -379,6 +381,9 @@ class ZktuiApp(SuspendableApp):
         ask_whether_to_stop(self, dialog, on_chosen)
 
     def _confirm_quit_during_operation(self, run: OperationRun) -> None:
+        from zktui.tui.screens.confirm_quit import build_operation_question  # noqa: PLC0415  # see action_help
+        from zktui.tui.widgets.question import QuestionScreen  # noqa: PLC0415  # likewise
+
         async def quit_once_stopped() -> None:
             await self.operation_runner.stop()
             self._quit_unless_busy()

@@ -50,3 +50,20 @@ async def test_failed_source_is_stale_until_reopened() -> None:
     finally:
         await feeds.stop()
     assert [context[HANDLED_KEY] for context in error_contexts] == [True]
+
+
+async def test_source_that_was_left_out_is_opened_once_by_a_later_start():
+    clock = FakeClock()
+    source = FakeNodeSource(clock)
+    source.open_count = 1  # It no longer fails.
+    feeds = bootstrap._SourceFeeds(Store(clock), clock, [source])
+    try:
+        feeds.start(without=(SourceKind.NODES,))
+        await asyncio.sleep(0)
+        assert source.open_count == 1
+        feeds.start()
+        feeds.start()
+        await asyncio.sleep(0)
+        assert source.open_count == 2
+    finally:
+        await feeds.stop()

@@ -113,7 +113,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         self._paint()
 
     def focus(self, scroll_visible: bool = True) -> Self:
-        self._focus_target.focus(scroll_visible)
+        self.screen.set_focus(self._focus_target, scroll_visible)  # at once, for the keys that follow
         self.call_later(self._start_unasked_checks)  # Later, because the palette goes on to ask for its own.
         self._paint()
         return self

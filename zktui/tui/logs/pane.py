@@ -18,6 +18,7 @@ from zktui.core.zookeeper.types import EnsembleKey
 from zktui.logs.query import SearchQuery
 from zktui.logs.stream import LogFeed
 from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
+from zktui.readers.waits import is_awaiting_first_reply
 from zktui.session import Session
 from zktui.tui.logs.backfill_export import BackfillExportMixin, RunOpener
 from zktui.tui.logs.event_screen import LogEventScreen
@@ -113,6 +114,8 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         self._feed = LogFeed(logs or session.logs, session.clock, append, self.report_error, on_late_lines=insert)
         self._ensemble_key: EnsembleKey | None = None
         self._member_names: tuple[str, ...] = ()
+        self._may_stream = False
+        """Whether the first polls have had the link to themselves. On a slow one, the logs would delay the roles."""
         self._stale_since = ""
         self._unresponsive_since = NO_UNRESPONSIVE_MEMBERS
         self._ensemble: EnsembleView | None = None
@@ -138,7 +141,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         await self._feed.close()
 
     def focus(self, scroll_visible: bool = True) -> Self:
-        self._log_view.focus(scroll_visible)
+        self.screen.set_focus(self._log_view, scroll_visible)  # at once, for the keys that follow
         return self
 
     @property
@@ -182,7 +185,9 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         self._ensemble = ensemble_view
         if ensemble_view is not None:
             self._markers.update(ensemble_view)
-            self._feed.set_pods(ensemble_view.ensemble, [member.pod for member in ensemble_view.members])
+            self._may_stream = self._may_stream or not is_awaiting_first_reply(ensemble_view)
+            if self._may_stream:
+                self._feed.set_pods(ensemble_view.ensemble, [member.pod for member in ensemble_view.members])
 
     # -- title
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Iterable
-from functools import partial
+from contextlib import suppress
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, ClassVar
 
 from textual import events
@@ -24,7 +26,6 @@ from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.operations.checks.model import Chapter
 from zktui.readers.other_namespaces import find_other_ensembles
 from zktui.session import Session
-from zktui.tui.checks.pane import ChecksPane
 from zktui.tui.ensemble.alerts import (
     describe_logs_stale_since,
     describe_unresponsive_since,
@@ -34,8 +35,6 @@ from zktui.tui.ensemble.banner import Banner
 from zktui.tui.ensemble.empty_state import EmptyReason, EmptyState, find_empty_state
 from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.ensemble.nodes import NodesPane
-from zktui.tui.logs.backfill_export import RunRequested
-from zktui.tui.logs.pane import LogPane
 from zktui.tui.operations.operation import OperationRunner
 from zktui.tui.operations.palette import iter_operation_commands
 from zktui.tui.screens.pane_tabs import PaneTabs
@@ -49,11 +48,14 @@ from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.command_palette import Command, ViewCommand
 from zktui.tui.widgets.footer import SECONDARY, KeyBar
 from zktui.tui.widgets.table import Grid
-from zktui.tui.znodes.pane import ZnodePane
 
 if TYPE_CHECKING:
     from zktui.maintenance.report.archive import PastRun
+    from zktui.tui.checks.pane import ChecksPane
+    from zktui.tui.logs.backfill_export import RunRequested
+    from zktui.tui.logs.pane import LogPane
     from zktui.tui.tour.panel import LessonPanel
+    from zktui.tui.znodes.pane import ZnodePane
 
 MIN_SPLIT_SIZE = (100, 30)
 """The columns and lines needed to show all panes at once. A smaller terminal shows them as tabs."""
@@ -61,6 +63,8 @@ TALL_HEIGHT = 50
 """The height from which the log pane gets twice as many lines as a znode pane that is in use."""
 WIDE_WIDTH = 160
 """The width from which the members' table has its main columns, and leaves more room for the names of the nodes."""
+START_TIMEOUT = 5.0
+"""The longest time in seconds that a key waits for the lower panes."""
 PANE_KEYS = Binding.Group("Panes")
 TABS = (("ensemble", "1 Ensemble"), ("logs", "2 Logs"), ("znodes", "3 Znodes"), ("checks", "4 Checks"))
 MAIN_VIEWS = {
@@ -173,7 +177,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._other_ensembles: tuple[EnsembleKey, ...] = ()
         self._active_pane = "ensemble"
         self._pane_before_checks = "ensemble"
-        self._first_frame_drawn = False
+        self._started = asyncio.Event()
         self._may_scan = False
         self._first_scan_done = False
         """Whether the first scan has finished. Only its result opens the screen of unfinished runs."""
@@ -185,9 +189,6 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._top_row = Horizontal(id="top", classes="-shown")
         self._ensemble_pane = EnsemblePane(session.config.screen.columns)
         self._nodes_pane = NodesPane()
-        self._log_pane = LogPane(session, id="logs", title_key="2", logs=session.log_tap)
-        self._znode_pane = ZnodePane(session, id="znodes")
-        self._checks_pane = ChecksPane(session, id="checks")
 
         self._lessons: LessonPanel | None = None
         if session.settings.lessons and injector is not None:
@@ -199,13 +200,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         yield self._banner
         yield self._tabs
         yield self._empty_state_text
-        with Vertical(id="panes"):
-            with self._top_row:
-                yield self._ensemble_pane
-                yield self._nodes_pane
-            yield self._log_pane
-            yield self._znode_pane
-            yield self._checks_pane
+        with Vertical(id="panes"), self._top_row:
+            yield self._ensemble_pane
+            yield self._nodes_pane
         if self._lessons is not None:
             yield self._lessons
         yield KeyBar()
@@ -214,9 +211,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._set_size_classes(get_app(self).size)  # the first frame can be painted before the first resize
         self.add_cleanup(self._painter.subscribe(self._paint))
         if self._empty_state is None:
-            self._ensemble_pane.grid.focus()
+            self.set_focus(self._ensemble_pane.grid)  # Widget.focus would wait behind keys that were typed ahead
         self._notify_config_problems()
-        self.call_after_refresh(self.guard_callback(self._finish_startup))
+        self.call_after_refresh(self._finish_startup)
 
     def _notify_config_problems(self) -> None:
         if self._ensemble_pane.warnings:
@@ -232,14 +229,43 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     async def on_unmount(self) -> None:
         await self._diagnosis.close()
 
-    def _finish_startup(self) -> None:
-        """Start the logs, the znodes and the scan for unfinished runs after the first frame.
+    # -- the lower panes, whose imports and styles would delay the first frame
 
-        Their imports would have delayed the first paint of the members.
-        """
-        self._first_frame_drawn = True
-        self._paint(self._painter.view)
-        self._warn_of_unfinished_drills()
+    async def _finish_startup(self) -> None:
+        """Add the lower panes, and start the scan for unfinished runs, after the first frame."""
+        if self.is_being_removed:
+            return
+        try:
+            await self.mount(self._log_pane, self._znode_pane, self._checks_pane, after=self._top_row)
+        finally:
+            self._started.set()
+        with self.catch_errors("finish the start"):
+            self._paint(self._painter.view)
+            self._warn_of_unfinished_drills()
+
+    async def wait_until_started(self) -> None:
+        """Wait until all panes exist. The app holds back input until then, because a key may need any of them."""
+        if not self._started.is_set():
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._started.wait(), START_TIMEOUT)
+
+    @cached_property
+    def _log_pane(self) -> LogPane:
+        from zktui.tui.logs.pane import LogPane  # noqa: PLC0415  # lazy import
+
+        return LogPane(self._session, id="logs", title_key="2", logs=self._session.log_tap)
+
+    @cached_property
+    def _znode_pane(self) -> ZnodePane:
+        from zktui.tui.znodes.pane import ZnodePane  # noqa: PLC0415  # lazy import
+
+        return ZnodePane(self._session, id="znodes")
+
+    @cached_property
+    def _checks_pane(self) -> ChecksPane:
+        from zktui.tui.checks.pane import ChecksPane  # noqa: PLC0415  # lazy import
+
+        return ChecksPane(self._session, id="checks")
 
     # -- ensemble selection
 
@@ -287,7 +313,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self._nodes_pane.show(view, ensemble)
         self._fit_top_row(view)
 
-        if not self._first_frame_drawn:
+        if not self._started.is_set():
             return
         first_seen = self._diagnosis.first_seen
         with self._log_pane.catch_errors("show"):
@@ -381,7 +407,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def _start_due_scan(self, view: ClusterView) -> None:
         # The scan imports the maintenance code, so the first one waits until the members have been polled.
         if not self._may_scan:
-            self._may_scan = self._first_frame_drawn and bool(view.ensembles) and all(map(_is_polled, view.ensembles))
+            self._may_scan = self._started.is_set() and bool(view.ensembles) and all(map(_is_polled, view.ensembles))
         if self._may_scan and self._run_scanner.claim_scan(view):
             self.run_worker(self._scan_unfinished_runs, name="main: unfinished runs", group="unfinished")
 
@@ -405,7 +431,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     def on_screen_resume(self, event: events.ScreenResume) -> None:
         """Scan again after another screen closes, because a run may have been resumed or left there."""
-        if not self._first_frame_drawn:
+        if not self._started.is_set():
             event.refresh_styles = False  # the styles have just been applied
         self._run_scanner.request_scan()
         self._start_due_scan(self._painter.view)
@@ -445,7 +471,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         in_top_row = self._active_pane in ("ensemble", "nodes")
         self.query_one("#top").set_class(in_top_row, "-shown")
         for name in ("logs", "znodes", "ensemble", "nodes"):
-            self.query_one(f"#{name}").set_class(name == self._active_pane, "-shown")
+            self.query(f"#{name}").set_class(name == self._active_pane, "-shown")
         self._tabs.set_active("ensemble" if in_top_row else self._active_pane)
 
     def on_pane_tabs_selected(self, event: PaneTabs.Selected) -> None:

@@ -18,7 +18,6 @@ from textual.widgets import Input
 
 from zktui.tui.support.clipboard import copy_to_desktop
 from zktui.tui.support.textual_internals import type_into
-from zktui.tui.widgets.ctrl_c import resolve_ctrl_c
 from zktui.tui.widgets.form import OneLineInput
 from zktui.tui.widgets.line_view import LineView
 from zktui.tui.widgets.screen_stack import SafeDismissalApp
@@ -83,6 +82,8 @@ class OrderedKeysApp(SafeDismissalApp):
         if self.aliases and isinstance(event, events.Key) and not event.is_forwarded:
             event = self._resolve_alias(event)
         if isinstance(event, events.Key) and event.key == "ctrl+c" and not event.is_forwarded:
+            from zktui.tui.widgets.ctrl_c import resolve_ctrl_c  # noqa: PLC0415  # it loads Textual's editor
+
             key = resolve_ctrl_c(self)
             if key is None:
                 return

@@ -144,7 +144,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
             await self._tools.close()
 
     def focus(self, scroll_visible: bool = True) -> Self:
-        self._tree.focus(scroll_visible)
+        self.screen.set_focus(self._tree, scroll_visible)  # at once, for the keys that follow
         return self
 
     def on_resize(self) -> None:
