@@ -133,6 +133,13 @@ class ZktuiApp(SuspendableApp):
     def get_css_variables(self) -> dict[str, str]:
         return adapt_variables(super().get_css_variables(), self.current_theme)
 
+    def refresh_css(self, animate: bool = True) -> None:
+        """Only set the theme's variables while there is no screen. Textual would parse the app's styles twice."""
+        if self.screen_stack:
+            super().refresh_css(animate)
+        else:
+            self.stylesheet.set_variables(self.get_css_variables())
+
     async def _save_theme_choice(self, theme: Theme) -> None:
         if theme.name != self._initial_theme:
             self._initial_theme = ""

@@ -8,6 +8,7 @@ from contextlib import suppress
 
 # The allocations between collections. At Python's default of 700, imports trigger a hundred that free nothing.
 STARTUP_THRESHOLD = 300_000
+FIRST_FRAME_THRESHOLD = 30_000
 RUNNING_THRESHOLD = 3_000
 
 _M_ARENA_MAX = -8
@@ -26,10 +27,13 @@ def defer_collection() -> None:
 
 
 def freeze_startup_objects() -> None:
-    """Exclude everything loaded so far from collections. Does nothing without `defer_collection`, or if repeated."""
+    """Exclude everything loaded so far from collections, and begin those once a first frame has had time to appear.
+
+    Does nothing without `defer_collection`, or if repeated.
+    """
     if gc.get_threshold()[0] == STARTUP_THRESHOLD:
         gc.freeze()
-        gc.collect(0)
+        gc.set_threshold(FIRST_FRAME_THRESHOLD)
 
 
 def use_single_malloc_arena() -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
 import pytest
 from textual.screen import Screen
 from textual.widgets import Input
@@ -45,6 +47,14 @@ async def test_first_frame_has_the_members_and_the_lower_panes_follow(session):
     async with RecordingApp(session).run_test(size=(120, 36)) as pilot:
         await wait_until(pilot, lambda: "2 Logs" in read_screen(pilot))
     assert frames[0] == (True, False)
+
+
+async def test_initial_theme_does_not_parse_the_styles_again(session):
+    app = ZktuiApp(session)
+    with mock.patch.object(app.stylesheet, "reparse") as reparse:
+        async with app.run_test(size=(120, 36)) as pilot:
+            await wait_for_paint(pilot)
+    assert not reparse.called
 
 
 @pytest.mark.parametrize(("keys", "pane"), [("4", "#checks"), ("l", "#logs")])

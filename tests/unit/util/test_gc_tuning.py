@@ -24,7 +24,11 @@ assert is_collected_within(20 * gc_tuning.RUNNING_THRESHOLD)
 
 
 @pytest.mark.parametrize(
-    "statement", ["gc_tuning.freeze_startup_objects()", "is_collected_within(2 * gc_tuning.STARTUP_THRESHOLD)"]
+    "statement",
+    [
+        "gc_tuning.freeze_startup_objects(); assert not is_collected_within(4 * gc_tuning.RUNNING_THRESHOLD)",
+        "is_collected_within(2 * gc_tuning.STARTUP_THRESHOLD)",
+    ],
 )
 def test_collection_resumes_whether_or_not_end_of_startup_is_announced(statement):
     subprocess.run([sys.executable, "-c", SCRIPT_TEMPLATE.format(statement)], check=True)
