@@ -17,8 +17,6 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey, Me
 
 OwnerGroupPods = tuple[tuple[Ensemble, tuple[Pod, ...]], ...]
 """Owner groups, each with its pods."""
-REQUIRED_SOURCES = (SourceKind.PODS, SourceKind.STATEFULSETS, SourceKind.NODES, SourceKind.BUDGETS)
-"""The sources that the first screen needs."""
 
 
 class SourceState(enum.StrEnum):
@@ -125,7 +123,8 @@ class ClusterView(Struct, frozen=True):
     @property
     def is_loaded(self) -> bool:
         """Whether every source that the first screen needs has delivered data or failed."""
-        return all(k in self.sources and self.sources[k].state is not SourceState.STARTING for k in REQUIRED_SOURCES)
+        required = (SourceKind.NODES, SourceKind.PODS, SourceKind.STATEFULSETS, SourceKind.BUDGETS)
+        return all(k in self.sources and self.sources[k].state is not SourceState.STARTING for k in required)
 
     def is_settled(self, now: float) -> bool:
         """Return whether the view is loaded, and the grace period of every failed source has passed."""

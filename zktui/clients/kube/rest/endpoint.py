@@ -126,7 +126,8 @@ class ApiEndpoint:
         with self._renewal_lock:
             if self._session is not rejected:
                 return True  # another thread has already renewed it
-            if time.monotonic() - self._attempted_at < MIN_RENEW_INTERVAL:
+            # Counted from a failure too, or every request that waited for a hung plugin would run it again.
+            if time.monotonic() - max(self._attempted_at, self._failed_at) < MIN_RENEW_INTERVAL:
                 return False
             try:
                 self._renew_session()

@@ -155,11 +155,10 @@ class _MemberState:
 class RolePoller:
     """Polls each member's role over a persistent AdminServer connection, keyed by pod UID. Not thread-safe."""
 
-    def __init__(self, dialer: Dialer, clock: Clock) -> None:
+    def __init__(self, dialer: Dialer, clock: Clock, threads: DaemonThreadPool) -> None:
         self._dialer = dialer
         self._clock = clock
-        self._threads = DaemonThreadPool("zk-role", MAX_CONNECTIONS)
-        """A pool of its own, so that the exit does not wait for a connection that nothing will use."""
+        self._threads = threads
         self._members: dict[str, _MemberState] = {}
 
     def record_report(self, pod: PodKey, report: MemberReport, endpoint: Endpoint) -> None:
@@ -214,7 +213,6 @@ class RolePoller:
         for member in self._members.values():
             member.close()
         self._members.clear()
-        self._threads.close()
 
     def _prune(self) -> None:
         """Drop the pods that are no longer polled."""

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 import yaml
@@ -36,6 +37,7 @@ from zktui.clients.kube.rest.transport import Timeouts
 from zktui.core.interfaces import DialError, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.api_resources import ApiResource
 from zktui.demo.certificates import KeyPair
+from zktui.util.errors import CredentialsRejectedError
 
 pytestmark = WITH_TLS
 PRINT_CREDENTIAL = """\
@@ -237,6 +239,19 @@ def wait_for_file(file: Path) -> None:
     while not file.exists():
         assert time.monotonic() < deadline
         time.sleep(0.01)
+
+
+def test_renewal_that_fails_slowly_is_not_repeated_at_once(server, tmp_path, clock, monkeypatch):
+    def time_out(*_, **__):
+        clock.monotonic = lambda: time.monotonic() + 60
+        raise CredentialsRejectedError("The credential plugin timed out.")
+
+    api = endpoint.ApiEndpoint.from_kubeconfig(server.write_kubeconfig(tmp_path), None, None)
+    api.prepare()
+    load_credentials = Mock(side_effect=time_out)
+    monkeypatch.setattr(endpoint, "Credentials", load_credentials)
+    assert [api.renew(), api.renew()] == [False, False]
+    assert load_credentials.call_count == 1
 
 
 def test_failed_early_renewal_is_reported_only_after_expiry(
