@@ -291,6 +291,7 @@ def _connect(settings: Settings, config: UserConfig, *, watches: bool = True) ->
     try:
         if watches:
             connection.request_lists(_get_watched_namespace(settings, connection))
+            import_module("zktui.clients.zookeeper.status.watcher")  # `open_session` needs it once they have arrived
         connection.prepare()
     except BaseException:
         connection.close()

@@ -31,12 +31,14 @@ from zktui.clients.kube.rest.transport import RetryBudget, Timeouts, Transport
 from zktui.clients.kube.streaming.pod_exec import HttpPodExecutor
 from zktui.clients.kube.streaming.portforward import PortForwardDialer
 from zktui.core.advice.command_hints import ConnectionFlags
-from zktui.core.cache.view import REQUIRED_SOURCES
 from zktui.core.interfaces import Clock, ClusterContext, DeltaSource, Rejection, Success
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.overrides import OverrideRule
 from zktui.util.debug_log import kube_log
 from zktui.util.errors import ConnectionFailedError, CredentialsRejectedError, NotPermittedError
+
+_EARLY_KINDS = (SourceKind.PODS, SourceKind.STATEFULSETS, SourceKind.BUDGETS)
+"""The lists that the first polls need, and a small one. On a slow link, the larger ones would delay those polls."""
 
 
 class UnreachableContextError(ConnectionFailedError):
@@ -87,12 +89,12 @@ class ClusterConnection:
         """The API server's version, such as v1.37.2. It is set by `prepare`."""
 
     def request_lists(self, namespace: str | None) -> None:
-        """Load credentials as `prepare` does, and send the first requests of `create_sources` without waiting.
+        """Load credentials as `prepare` does, and send some first requests of `create_sources` without waiting.
 
         Call it before `prepare`, so that the lists travel beside its request.
         """
         self._endpoint.prepare()
-        for kind in REQUIRED_SOURCES:
+        for kind in _EARLY_KINDS:
             request = partial(request_list, self._transport, self._resources[kind], namespace)
             self._early_lists[kind, namespace] = EarlyList(request, self.clock)
 

@@ -132,7 +132,7 @@ class _LeaderEvidence:
 
 
 class PodMemberClient:
-    """The implementation of `MemberClient` over a `Dialer`, with its own thread pool, which `close` stops.
+    """The implementation of `MemberClient` over a `Dialer`, with its own thread pools, which `close` stops.
 
     Report times come from the `Clock`. Socket deadlines are always in real seconds.
     """
@@ -157,6 +157,8 @@ class PodMemberClient:
         self._dialer = PredialPool(self.limiter, clock, tunnels=tunnels)
         self._clock = clock
         self._threads = DaemonThreadPool("zk-query", threads)
+        self._session_threads = DaemonThreadPool("zk-session", threads)
+        """The pool for requests that may open a session. Only these are waited for at the exit, to close theirs."""
         self._queue_threads = DaemonThreadPool("zk-queue", _QUEUE_THREADS)
         """The pool for requests that must wait for a connection, so that they take no threads from other members."""
         self._in_flight = Counter[str]()
@@ -183,7 +185,7 @@ class PodMemberClient:
         if counted_executor is not None and self._zoo_cfg is not None:
             self._tls_exec = TlsExecClient(clock, counted_executor, self._zoo_cfg)
         self._timings = TimingReader(self._zoo_cfg.read_membership) if self._zoo_cfg is not None else None
-        self._role_poller = RolePoller(dialer, clock)
+        self._role_poller = RolePoller(dialer, clock, self._threads)
         self._logged_roles = LoggedRoleCache(logs) if logs is not None else None
         self._fallback = PodAddressFallback(
             poller=self._poller,
@@ -196,7 +198,7 @@ class PodMemberClient:
         self._membership = MembershipReader(
             self._dialer,
             clock,
-            self._threads,
+            self._session_threads,
             self._endpoints,
             zoo_cfg=self._zoo_cfg,
             logs=logs,
@@ -224,7 +226,8 @@ class PodMemberClient:
             session.close(max(0.0, deadline - time.monotonic()))
         self.resumer.close(max(0.0, deadline - time.monotonic()))
         self._queue_threads.close()
-        self._threads.close(max(0.0, deadline - time.monotonic()))
+        self._threads.close()
+        self._session_threads.close(max(0.0, deadline - time.monotonic()))
 
     async def poll(
         self, ensemble: Ensemble, pod: Pod, timeout: float | None = None, *, detail: bool = True
@@ -271,10 +274,15 @@ class PodMemberClient:
         self.limiter.set_endpoint(pod.key, endpoint)
         return endpoint
 
-    async def _run(self, ensemble: Ensemble, pod: Pod, work: Callable[[], T]) -> T:
+    async def _run(self, ensemble: Ensemble, pod: Pod, work: Callable[[], T], *, opens_session: bool = False) -> T:
         """Run a request to a member in a thread. It is counted until it ends, even if its caller is cancelled."""
         has_to_wait = self._in_flight[pod.uid] >= self.limits.track(ensemble, pod).limit.capacity
-        threads = self._queue_threads if has_to_wait else self._threads
+        if has_to_wait:
+            threads = self._queue_threads
+        elif opens_session:
+            threads = self._session_threads
+        else:
+            threads = self._threads
         future = threads.submit(work)
         self._in_flight[pod.uid] += 1
 
@@ -536,7 +544,8 @@ class PodMemberClient:
             return NoResponse(reason, sent_at, sent=False)
         try:
             async with asyncio.timeout(timeout + MAX_DIAL_WAIT + _TIMEOUT_MARGIN):
-                return await self._run(ensemble, pod, partial(self._run_synced_read, ensemble, pod.key, timeout))
+                work = partial(self._run_synced_read, ensemble, pod.key, timeout)
+                return await self._run(ensemble, pod, work, opens_session=True)
         except TimeoutError:
             return NoResponse(f"no response in {timeout:g}s", sent_at)
         except RuntimeError as error:
@@ -548,7 +557,7 @@ class PodMemberClient:
         try:
             async with asyncio.timeout(2 * timeout + MAX_DIAL_WAIT + _TIMEOUT_MARGIN):
                 work = partial(self._leader_check.check, ensemble, pod.key, timeout)
-                return Success(await self._run(ensemble, pod, work), sent_at)
+                return Success(await self._run(ensemble, pod, work, opens_session=True), sent_at)
         except TimeoutError:
             return NoResponse(f"no response in {timeout:g}s", sent_at)
         except (SessionLostError, RuntimeError) as error:

@@ -36,6 +36,7 @@ DETAIL_INTERVAL = 60.0
 DETAIL_RETRY_INTERVAL = 10.0
 _SCAN_INTERVAL = 0.25
 """The minimum seconds between scans of the ensembles, unless a reply arrives or a poll is due."""
+_FIRST_SCAN_INTERVAL = 0.005
 _BATCH_WINDOW = 0.02
 _LIMIT_WAIT = 1.0
 """Seconds for which a configuration waits for the connection limits, so that `status` can report a low one."""
@@ -102,7 +103,7 @@ class _WatchState:
     failure: str = ""
     scanned_at: float = float("-inf")
     """When the ensembles were last scanned."""
-    scan_interval: float = _BATCH_WINDOW
+    scan_interval: float = _FIRST_SCAN_INTERVAL
     """Seconds until the next scan is allowed. It is short at startup, while the lists arrive one by one."""
     changed: asyncio.Event | None = None
     """An event that is set when the ensembles may have changed, or None without change notifications."""

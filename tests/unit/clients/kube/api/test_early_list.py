@@ -14,7 +14,6 @@ from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import (
     ANY_PATH,
     in_sequence,
-    make_node,
     make_page,
     make_status,
     make_watch_event,
@@ -29,10 +28,10 @@ from tests.unit.clocks import FakeClock
 from tests.waiting import block_until, wait_until
 from zktui.clients.kube.api.early_list import EarlyList
 from zktui.clients.kube.api.list_cache import MAX_LIST_AGE
-from zktui.core.interfaces.deltas import Reset
+from zktui.core.interfaces.deltas import Reset, SourceKind
 from zktui.util.errors import EXIT_INTERRUPTED, CredentialsRejectedError
 
-NODES_PATH = "/api/v1/nodes"
+PODS_PATH = "/api/v1/pods"
 PLUGIN = """#!/bin/sh
 echo $$ >> "$0.pids"
 [ "$(wc -l < "$0.pids")" -gt 1 ] && {renewal}
@@ -40,13 +39,15 @@ echo '{{"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential
 """
 
 
-def serve_node_lists(server, watch):
-    lists = in_sequence(*(respond_with(make_page(make_node(name))) for name in ("first", "second")))
-    server.on("GET", NODES_PATH, route_by_query("watch", watch, lists))
+def serve_pod_lists(server, watch):
+    lists = in_sequence(
+        *(respond_with(make_page({"metadata": {"name": name, "uid": f"uid-{name}"}})) for name in ("first", "second"))
+    )
+    server.on("GET", PODS_PATH, route_by_query("watch", watch, lists))
 
 
 async def collect_listed_uids(connection, count):
-    deltas = await collect_deltas(connection, until_count(Reset, count))
+    deltas = await collect_deltas(connection, until_count(Reset, count), SourceKind.PODS)
     return [delta.items[0].uid for delta in deltas if isinstance(delta, Reset)]
 
 
@@ -73,15 +74,15 @@ def is_running(pid):
 
 async def test_watch_uses_the_early_list_only_once(server, make_connection):
     expired = stream_chunks(make_watch_event("ERROR", make_status(410, "Expired", "too old")))
-    serve_node_lists(server, watch=in_sequence(expired, stream_chunks()))
+    serve_pod_lists(server, watch=in_sequence(expired, stream_chunks()))
     connection = make_connection(clock=FakeClock())
     connection.request_lists(None)
-    await wait_until(lambda: server.get_requests(NODES_PATH))
+    await wait_until(lambda: server.get_requests(PODS_PATH))
     assert await collect_listed_uids(connection, 2) == ["uid-first", "uid-second"]
 
 
 async def test_list_that_has_waited_for_a_slow_check_is_requested_again(server, make_connection):
-    serve_node_lists(server, watch=stream_chunks())
+    serve_pod_lists(server, watch=stream_chunks())
     clock = FakeClock()
     connection = make_connection(clock=clock)
     connection.request_lists(None)
@@ -99,7 +100,7 @@ def test_internal_error_is_raised_in_the_watch():
 @WITH_TLS
 def test_401_to_every_request_causes_one_renewal_and_one_error(server, tmp_path):
     async def reject_after_the_lists(request):
-        await wait_until(lambda: server.get_requests(NODES_PATH))
+        await wait_until(lambda: server.get_requests("/api/v1/namespaces/zoo/pods"))
         return await unauthorized(request)
 
     server.on("GET", "/version", reject_after_the_lists)
@@ -117,7 +118,7 @@ def test_ctrl_c_during_the_check_ends_a_plugin_that_a_list_has_started(server, t
     server.on("GET", ANY_PATH, unauthorized)
     with start_status(server, tmp_path, renewal="exec sleep 600") as process:
         try:
-            block_until(lambda: len(list_plugin_pids(tmp_path)) == 2 and server.get_requests("/version"))
+            block_until(lambda: len(list_plugin_pids(tmp_path)) == 2)
         finally:
             process.send_signal(signal.SIGINT)
         output, _ = process.communicate(timeout=DEADLINE)
