@@ -51,6 +51,20 @@ async def test_space_pauses_and_counts_new_lines_until_f_resumes(world: FakeWorl
         assert driver.title == "Logs  zk-0 zk-1 zk-2 · follow · 8 lines, health checks hidden"
 
 
+async def test_title_gives_no_total_below_the_hidden_lines_that_a_filter_finds(
+    world: FakeWorld, session: Session
+) -> None:
+    async with open_log_pane(world, session) as (driver, pilot):
+        pod = session.store.get_view().pods[0]
+        world.logs.write(pod.key, *(f"INFO Committing global session 0x7{number}" for number in range(9)))
+        await pilot.press("slash")
+        await type_text(pilot, "0x7")
+        await pilot.press("enter")
+        await wait_until(lambda: len(driver.texts) == 9)
+        await pilot.pause()
+        assert driver.title.endswith("· 9 lines, health checks hidden")
+
+
 async def test_filter_is_applied_while_typing_kept_by_enter_cleared_by_escape(
     world: FakeWorld, session: Session
 ) -> None:

@@ -259,7 +259,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         parts += self._build_search_parts()
 
         parts.append(f" · {view.buffer.filtered_count:,}")
-        if view.buffer.filtered_count != view.buffer.unfiltered_count:
+        if view.buffer.filtered_count < view.buffer.unfiltered_count:  # A query also finds some hidden lines.
             parts.append(f" of {view.buffer.unfiltered_count:,}")
         parts.append(" lines…" if view.is_filtering else " lines")
 

@@ -104,6 +104,7 @@ TASK_TOPICS = {
     },
     "Watch the load": {
         "DashboardScreen.turn_page": "Show other charts",
+        "DashboardScreen.cycle_member": "Show one member at a time",
         "DashboardScreen.sort_clients": "Change the clients' order",
         "DashboardScreen.reload": "Measure the clients now",
         "DashboardScreen.zoom": "Zoom the lists",
