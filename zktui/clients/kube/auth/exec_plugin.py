@@ -13,7 +13,6 @@ import os
 import re
 import selectors
 import shutil
-import signal
 import subprocess
 import sys
 import time
@@ -24,6 +23,7 @@ from typing import Any, cast
 
 import msgspec
 
+from zktui.clients.kube.auth.plugin_processes import PluginProcesses
 from zktui.clients.kube.codec import structs
 from zktui.clients.kube.kubeconfig.loader import ResolvedContext
 from zktui.clients.kube.kubeconfig.schema import ClusterEntry, ExecConfig
@@ -43,6 +43,9 @@ _RUN_IT_HINT = "Run the plugin in a terminal to see why."
 _RFC3339_PATTERN = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[-+]\d\d:\d\d)")
 _CASE_INSENSITIVE_KEYS = {"kind": "kind", "apiversion": "apiVersion"}
 _ESCAPE_SEQUENCE_PATTERN = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)?)")
+
+_PROCESSES = PluginProcesses()
+atexit.register(_PROCESSES.close)
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +103,8 @@ def _start_plugin(resolved: ResolvedContext, spec: ExecConfig, *, foreground: bo
     try:
         if executable is None:
             raise FileNotFoundError(2, "not found in $PATH")
-        return subprocess.Popen(  # noqa: S603 - the command comes from the user's own kubeconfig
+        spawn = partial(
+            subprocess.Popen[bytes],
             [executable, *spec.args],
             env=_build_environment(resolved, spec, interactive),
             stdin=None if interactive else subprocess.DEVNULL,
@@ -109,6 +113,7 @@ def _start_plugin(resolved: ResolvedContext, spec: ExecConfig, *, foreground: bo
             # With no controlling terminal, the plugin cannot overwrite the UI or read its keys.
             start_new_session=not foreground,
         )
+        return _PROCESSES.start(spawn, has_own_session=not foreground)
     except (OSError, ValueError) as error:  # ValueError means a null byte
         reason = error.strerror if isinstance(error, OSError) else "args or env contain a null character"
         hint = _sanitize(spec.install_hint) or "Install the plugin, or fix its command in the kubeconfig."
@@ -121,8 +126,6 @@ def _wait_for_plugin(process: subprocess.Popen[bytes], command: str, *, foregrou
     stderr = bytearray()
     shown = 0
     waited = 0.0
-    kill = partial(_kill_plugin, process, foreground=foreground)
-    atexit.register(kill)  # A daemon thread does not reach its `finally` when the program exits.
     try:
         while True:
             exited = process.poll() is not None  # check first, so that its last output is read during the wait
@@ -140,9 +143,7 @@ def _wait_for_plugin(process: subprocess.Popen[bytes], command: str, *, foregrou
         reason = f"The credential plugin {command} was stopped: {error.strerror}."
         raise CredentialsRejectedError(reason, _RUN_IT_HINT) from None
     finally:
-        atexit.unregister(kill)
-        with process:  # closes its pipes
-            kill()
+        _PROCESSES.stop(process)
 
 
 def _read_output(process: subprocess.Popen[bytes], output: bytearray, stderr: bytearray) -> bool:
@@ -168,15 +169,6 @@ def _read_output(process: subprocess.Popen[bytes], output: bytearray, stderr: by
     with suppress(subprocess.TimeoutExpired):
         process.wait(deadline - time.monotonic())
     return process.returncode is not None
-
-
-def _kill_plugin(process: subprocess.Popen[bytes], *, foreground: bool) -> None:
-    if process.returncode is None:
-        with suppress(ProcessLookupError):
-            if foreground:
-                process.kill()
-            else:
-                os.killpg(process.pid, signal.SIGKILL)
 
 
 def _decode_stderr(stderr: bytes) -> str:
