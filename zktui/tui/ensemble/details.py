@@ -69,8 +69,8 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("t", "shell", "Shell"),
         Binding("w", "replies", "Replies"),
         Binding("p,P", "previous_log", "Previous log", key_display="p"),
-        Binding("x", "toggle_yaml", "YAML"),
         Binding("escape", "dismiss", "Back"),  # a narrow footer drops the keys from the end
+        Binding("x", "toggle_yaml", "YAML"),
         Binding("y", "copy", "Copy"),
         Binding("r", "retry", "Refresh"),
     ]

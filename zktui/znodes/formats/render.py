@@ -207,7 +207,7 @@ def _format_length_note(znode: Znode) -> str:
 def format_stat_time(millis: int, now: float | None = None) -> str:
     """Format a stat's timestamp in local time, with its zone, and with its age if `now` is given."""
     if millis <= 0:
-        return "never (since the beginning)"
+        return "not recorded"
     try:
         local_time = datetime.fromtimestamp(millis / 1000, UTC).astimezone()
     except (ValueError, OverflowError, OSError):

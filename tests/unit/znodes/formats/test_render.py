@@ -152,7 +152,7 @@ def test_stat_rows_list_every_field() -> None:
 
 
 def test_format_stat_time_handles_zero_and_out_of_range() -> None:
-    assert format_stat_time(0, NOW) == "never (since the beginning)"
+    assert format_stat_time(0, NOW) == "not recorded"
     assert format_stat_time(1 << 62, NOW) == f"{1 << 62} ms"
 
 
