@@ -214,7 +214,8 @@ async def test_conflict_in_compressed_json_is_merged_as_indented_text(world, mem
     memory.commit_as_other_client(SetDataOp("/app/one", gzip.compress(b'{"a":1,"b":2.0}'), 0))
     theirs = zlib.compress(b'{"a":5,"b":2.0}')
     inputs = stub_editor(monkeypatch, lambda text: text.replace("1", "7"), str, lambda _: '{"a": 12, "b": 2.0}')
-    async with open_znode_pane(world, make_shared_session(world, memory, tmp_path)) as (driver, pilot):
+    session = make_shared_session(world, memory, tmp_path)
+    async with open_znode_pane(world, session, size=(120, 23)) as (driver, pilot):
         await driver.press(pilot, "down", "right", "right")
         await pilot.press("E")
         await wait_for_texts(driver, '-  "a": 1,', '+  "a": 7,', "gzip")
