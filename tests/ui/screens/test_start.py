@@ -96,3 +96,14 @@ async def test_logs_start_once_one_poll_has_ended(tmp_path, mode, errors):
         assert world.logs.open_streams == []
         world.poll(mode, errors=errors)
         await wait_until(pilot, lambda: len(world.logs.open_streams) == 3)
+
+
+async def test_signal_right_after_the_first_frame_causes_no_error(session):
+    class SignalledApp(ZktuiApp):
+        def record_full_frame(self, screen: Screen):
+            self.exit(return_code=130)
+
+    app = SignalledApp(session)
+    await app.run_async(headless=True, size=(120, 36))
+    assert app.return_code == 130
+    assert list(session.settings.state_dir.glob("fault-*")) == []

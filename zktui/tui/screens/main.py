@@ -233,7 +233,8 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     async def _finish_startup(self) -> None:
         """Add the lower panes, and start the scan for unfinished runs, after the first frame."""
-        if self.is_being_removed:
+        if self.is_being_removed or not self.is_attached:  # A signal may have ended the app meanwhile.
+            self._started.set()
             return
         try:
             await self.mount(self._log_pane, self._znode_pane, self._checks_pane, after=self._top_row)
