@@ -35,6 +35,8 @@ AGE_TIMEOUT = 1.0
 MAX_ENSEMBLES = 6
 """The most ensembles whose logs are read at one time."""
 LOOK_BACK_INTERVAL = 30.0
+MAX_LOOK_BACK_READS = 5
+"""A slow link or a busy machine can need several reads, each of which continues the one before."""
 SYNC_DELAY = 3.0
 """The seconds for which a member looks before its log is read. A normal election is over by then."""
 SYNC_INTERVAL = 4.0
@@ -216,7 +218,11 @@ class HistoryMonitor:
     async def _read_all_logs(self, view: EnsembleView) -> RoleLogs:
         logs = _create_role_logs(self._session)
         # The first members to reply make a quorum, so the roles of the others may still be unknown.
-        await logs.read(view, [member for member in view.members if member.pod.phase == "Running"])
+        members = [member for member in view.members if member.pod.phase == "Running"]
+        for _ in range(MAX_LOOK_BACK_READS):
+            await logs.read(view, members)
+            if not logs.has_timed_out:
+                break
         return logs
 
     def _watch_syncs(self, tracked: _Tracked, view: EnsembleView, members: Sequence[Member]) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Mapping, Sequence
-from contextlib import aclosing, suppress
+from contextlib import aclosing
 from typing import cast
 
 from zktui.core.cache.view import EnsembleView
@@ -37,6 +37,7 @@ class _RoleLog:
         self.scanner = IncidentScanner()
         self.is_current = False
         """Whether the last read reached the end of the log."""
+        self.has_timed_out = False
         self._logs = logs
         self._container = container
         self._last_stamp = format_log_stamp(since)
@@ -62,12 +63,15 @@ class _RoleLog:
         stream = cast("AsyncGenerator[LogBatch]", self._logs.read(self.pod.key, self._container, log_range))
         lines: list[LogLine] = []
         self.is_current = False
-        with suppress(TimeoutError):
+        self.has_timed_out = False
+        try:
             async with asyncio.timeout(READ_TIMEOUT), aclosing(stream) as batches:
                 async for batch in batches:
                     lines += batch.lines
                     self.is_current = batch.complete
                     self._is_denied = batch.denied
+        except TimeoutError:
+            self.has_timed_out = True
         return lines
 
 
@@ -91,6 +95,11 @@ class RoleLogs:
             key = (pod.uid, pod.get_start_time(container))
             self._logs[key] = earlier.get(key) or _RoleLog(self._source, pod, container, since)
         await asyncio.gather(*(log.read() for log in self._logs.values()))
+
+    @property
+    def has_timed_out(self) -> bool:
+        """Whether the last read left lines that another one would get."""
+        return any(log.has_timed_out for log in self._logs.values())
 
     def list_elections(self, view: EnsembleView) -> list[float]:
         """Return the times of the elections that no restart explains."""

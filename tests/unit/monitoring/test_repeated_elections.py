@@ -18,6 +18,7 @@ from zktui.core.diagnosis.facts import Activity
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.metrics import RequestCount
 from zktui.core.zookeeper.types import MemberDetail, ServerMode
+from zktui.monitoring.recent_history import MAX_LOOK_BACK_READS
 
 ELECTIONS = ("repeated-elections", "zk")
 LEADERS = (2, 1, 2)
@@ -164,6 +165,25 @@ async def test_ui_looks_back_once_and_adds_what_it_watches(scene):
     await elect(scene, 2, 13)
     assert scene.problems[ELECTIONS].figure.startswith("3 in")
     assert len(scene.world.logs.read_calls) == 3
+
+
+@pytest.mark.parametrize(("timeouts", "is_named"), [(1, True), (1000, False)])
+async def test_ui_continues_a_look_back_that_timed_out_but_not_forever(scene, monkeypatch, timeouts, is_named):
+    read = scene.world.logs.read
+    calls = []
+
+    async def read_slowly(pod, container, log_range):
+        calls.append(pod)
+        if calls.count(pod) <= timeouts:
+            raise TimeoutError
+        async for batch in read(pod, container, log_range):
+            yield batch
+
+    monkeypatch.setattr(scene.world.logs, "read", read_slowly)
+    log_elections(scene)
+    await scene.update()
+    assert (ELECTIONS in scene.problems) == is_named
+    assert len(calls) == 3 * min(timeouts + 1, MAX_LOOK_BACK_READS)
 
 
 @pytest.mark.parametrize("old_leader_logs", [(STARTED,), (STEPS_DOWN, STARTED)])
