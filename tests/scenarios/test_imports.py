@@ -37,11 +37,21 @@ COMMANDS = {
 }
 
 
+@pytest.fixture(scope="module")
+def new_cluster(tmp_path_factory):
+    """A cluster without a past. After other tests' elections, `status` would need the code that scans logs."""
+    cluster = ScenarioCluster(tmp_path_factory.mktemp("imports"))
+    try:
+        yield cluster.wait_for_quorum()
+    finally:
+        cluster.stop()
+
+
 @pytest.mark.parametrize("line", COMMANDS)
-def test_command_imports_only_needed_modules(cluster: ScenarioCluster, line: str) -> None:
+def test_command_imports_only_needed_modules(new_cluster: ScenarioCluster, line: str) -> None:
     needed, forbidden = COMMANDS[line]
     # Python reads this variable at startup, so the command gets its own interpreter.
-    result = cluster.zktui(*line.split(), PYTHONPROFILEIMPORTTIME="1")
+    result = new_cluster.zktui(*line.split(), PYTHONPROFILEIMPORTTIME="1")
     loaded = {row.rpartition("|")[2].strip() for row in result.err.splitlines() if row.startswith("import time:")}
     assert needed in loaded
     prefixes = tuple(f"{package}." for package in forbidden + ALWAYS_FORBIDDEN)

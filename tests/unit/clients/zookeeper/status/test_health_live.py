@@ -114,7 +114,11 @@ def open_session(host, timeout_ms, source="127.0.0.1"):
     """Return a connection that has asked for a session, and that never sends a ping."""
     connection = socket.create_connection((host, 2181), DEADLINE, source_address=(source, 0))
     request = struct.pack(">iqiqi16s", 0, 0, timeout_ms, 0, 16, b"")
-    connection.sendall(struct.pack(">i", len(request)) + request)
+    try:
+        connection.sendall(struct.pack(">i", len(request)) + request)
+    except ConnectionError:
+        connection.close()
+        raise
     return connection
 
 
