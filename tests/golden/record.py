@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
 import signal
@@ -14,7 +15,7 @@ from pathlib import Path
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.golden import workloads
-from tests.golden.samples import STORED, STORED_CLUSTER, V0_3
+from tests.golden.samples import STORED, STORED_CLUSTER, V0_3, is_own_node_event
 from tests.release import CHECKOUT
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import FAST_HEARTBEAT, ScenarioCluster, wait_for
@@ -176,7 +177,13 @@ class Recorder:
             self.save_object("statefulset-in-rollout", "statefulset", "zk")
             self.save("printed/rollout-result.json", process.communicate(timeout=3 * CLUSTER_DEADLINE)[0].decode())
         self.save_lease("rollout-finished")
-        self.save_object("events", "events")
+        self.save_node_events()
+
+    def save_node_events(self):
+        """Save zktui's own Events on nodes. No test reads the others, which are most of the file."""
+        events = self.cluster.kubectl("get", "events", "-o", "json").json()
+        events["items"] = [event for event in events["items"] if is_own_node_event(event)]
+        self.save("cluster/events.json", json.dumps(events, indent=4) + "\n")
 
     def record_znodes(self):
         self.run("znode", "create", "-p", "/app/größe", "größe")

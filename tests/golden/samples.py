@@ -41,3 +41,7 @@ def read_object(resource, file):
 def read_unfinished_drill(release=V0_1):
     (drill,) = list_unfinished_drills(release / "state-unfinished/zktui", STORED_CLUSTER)
     return drill
+
+
+def is_own_node_event(event):
+    return event["reason"].startswith("Zktui") and event["involvedObject"]["kind"] == "Node"

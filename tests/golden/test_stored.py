@@ -20,6 +20,7 @@ from tests.golden.samples import (
     V0_4,
     V0_5,
     V0_6,
+    is_own_node_event,
     read_object,
     read_unfinished_drill,
 )
@@ -377,7 +378,7 @@ def test_statefulset_in_rollout(release):
 @for_each_release
 def test_events(release):
     (events,) = load(release / "cluster/events.json")
-    stored = [e for e in events["items"] if e["reason"].startswith("Zktui") and e["involvedObject"]["kind"] == "Node"]
+    stored = [event for event in events["items"] if is_own_node_event(event)]
     nodes = {event["involvedObject"]["name"] for event in stored}
     assert stored
     for event, entry in zip(stored, convert_kube_events(stored, (), nodes, 0, math.inf), strict=True):
