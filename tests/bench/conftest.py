@@ -9,6 +9,7 @@ import os
 import platform
 import subprocess
 import sys
+import sysconfig
 from collections.abc import Generator
 from datetime import UTC, datetime
 from pathlib import Path
@@ -138,7 +139,10 @@ def real_nodes(tmp_path_factory: pytest.TempPathFactory) -> Generator[ScenarioCl
 
 def describe_machine() -> str:
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
-    return f"The machine has {os.cpu_count()} cores, {memory:.0f} GB of memory and Python {platform.python_version()}."
+    is_optimized = "--enable-optimizations" in (sysconfig.get_config_var("CONFIG_ARGS") or "")
+    build = f"{'with' if is_optimized else 'without'} profile-guided optimization"
+    python = f"Python {platform.python_version()}, built {build}"
+    return f"The machine has {os.cpu_count()} cores, {memory:.0f} GB of memory and {python}."
 
 
 def pytest_terminal_summary(terminalreporter: TerminalReporter, config: pytest.Config) -> None:

@@ -6,16 +6,19 @@ They run on the real cluster, because k9s starts much more slowly against the de
 from __future__ import annotations
 
 import re
+import sys
 from collections import defaultdict
 from collections.abc import Callable
 
-from tests.bench import resource_usage, tools
+from tests.bench import baseline_app, resource_usage, tools
 from tests.bench.costs import add_cost_rows
 from tests.bench.page import ResultsPage
 from tests.bench.terminal import TerminalProgram
 from tests.scenarios.cluster import ScenarioCluster
 
 ROUNDS = 9
+FLOOR = "a bare Textual app"
+CTRL_Q = "\x11"
 ZKTUI_LINE_PATTERN = re.compile(r"^\W*\d\d:\d\d:\d\d\.\d{3} zk-\d", re.MULTILINE)
 """Matches a server's log line in zktui's log pane."""
 
@@ -43,6 +46,8 @@ def test_start(real_nodes: ScenarioCluster, other_tools: tools.OtherTools, page:
 
     for _ in range(1 + page.get_rounds(ROUNDS)):
         measure("zktui", tools.start_zktui(env=env), tools.shows_roles, "q")
+        bare_app = TerminalProgram([sys.executable, baseline_app.__file__], env)
+        measure(FLOOR, bare_app, lambda screen: baseline_app.TEXT in screen, CTRL_Q)
         if not isinstance(other_tools.k9s, str):
             measure(
                 "k9s with its splash screen",
@@ -84,9 +89,15 @@ def test_start(real_nodes: ScenarioCluster, other_tools: tools.OtherTools, page:
         "Time until the members are shown",
         "s",
         wall["zktui"][1:],
-        select_baselines(wall, shipped, splashless),
+        select_baselines(wall, shipped, splashless) | {FLOOR: wall[FLOOR][1:]},
     )
-    page.add(section, "CPU time until then", "s", cpu["zktui"][1:], select_baselines(cpu, shipped, splashless))
+    page.add(
+        section,
+        "CPU time until then",
+        "s",
+        cpu["zktui"][1:],
+        select_baselines(cpu, shipped, splashless) | {FLOOR: cpu[FLOOR][1:]},
+    )
     page.add(section, "Time until a log line is shown", "s", wall["log"][1:], select_baselines(wall, "stern"))
 
 
