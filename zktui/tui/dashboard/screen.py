@@ -51,9 +51,9 @@ class DashboardScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("left,h", "turn_page(-1)", "Previous charts", show=False, priority=True),
         Binding("left_square_bracket", "cycle_member(-1)", "One member", key_display="[ ]"),
         Binding("right_square_bracket", "cycle_member(1)", "Next member", show=False),
+        Binding("escape,H", "dismiss", "Back", key_display="esc"),
         Binding("s", "sort_clients", "Sort clients"),
         Binding("r", "reload", "Refresh"),
-        Binding("escape,H", "dismiss", "Back", key_display="esc"),
         Binding("tab", "app.focus_next", "Next list"),
         Binding("z", "zoom", "Zoom"),
     ]
