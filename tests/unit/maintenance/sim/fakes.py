@@ -36,6 +36,7 @@ from zktui.core.kube.objects import (
     VolumeClaim,
 )
 from zktui.core.kube.unstructured import Unstructured
+from zktui.core.zookeeper.metrics import ServerMetrics
 from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
 from zktui.core.zookeeper.quorum import assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import (
@@ -332,6 +333,9 @@ class FakeMemberClient:
             data_bytes=self.data_bytes,
             local_sessions=self.local_sessions,
         )
+
+    async def read_counters(self, ensemble: Ensemble, pod: Pod, timeout: float = 4.0) -> Reply[ServerMetrics]:
+        return Success(ServerMetrics(), self.clock.now())
 
     def expire_sessions(self, count: int) -> None:
         """Let the leader expire sessions that have one ephemeral znode each."""
