@@ -21,6 +21,7 @@ from zktui import __version__
 from zktui.util import terminal
 from zktui.util.concurrency import HANDLED_KEY
 from zktui.util.debug_log import log_crash
+from zktui.util.errors import unwrap_group
 from zktui.util.redact import redact_secrets
 from zktui.util.text import sanitize
 
@@ -38,7 +39,8 @@ def report_crash(error: BaseException, state_dir: Path) -> None:
 
 
 def _format_summary(error: BaseException, location: str) -> str:
-    message = sanitize(redact_secrets(f"{type(error).__name__}: {error}"))
+    cause = unwrap_group(error)
+    message = sanitize(redact_secrets(f"{type(cause).__name__}: {cause}"))
     if len(message) > MAX_MESSAGE_CHARS:
         message = message[:MAX_MESSAGE_CHARS] + "…"
     return f"zktui: internal error: {message.removesuffix(': ')}. {location}\n"
@@ -83,7 +85,7 @@ class CrashReporter:
 
     def add(self, error: BaseException) -> str:
         """Write a crash report unless the error is a duplicate, and return a sentence that gives its path."""
-        fingerprint = _compute_fingerprint(error)
+        fingerprint = _compute_fingerprint(unwrap_group(error))
         if fingerprint not in self._locations:
             log_crash(error)
             self._locations[fingerprint] = _write_report(error, self._state_dir)

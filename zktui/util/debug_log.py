@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from pathlib import PurePath
 from types import FrameType
 
-from zktui.util.errors import ZktuiError
+from zktui.util.errors import ZktuiError, unwrap_group
 
 ROOT_NAME = "zktui"
 """The only logger that is written. The loggers of libraries stay out, because they record payloads."""
@@ -67,8 +67,9 @@ def log_request(log: logging.Logger, subject: str) -> Generator[TimedRecord]:
 def log_crash(error: BaseException) -> None:
     """Record an unexpected error with its stack."""
     if is_enabled():
-        stack = " > ".join(_format_frames(traceback.walk_tb(error.__traceback__)))
-        main_log.debug("internal error: %s; stack: %s", describe_exception(error), stack)
+        cause = unwrap_group(error)
+        stack = " > ".join(_format_frames(traceback.walk_tb(cause.__traceback__)))
+        main_log.debug("internal error: %s; stack: %s", describe_exception(cause), stack)
 
 
 def log_notification(severity: str) -> None:

@@ -5,6 +5,8 @@ An error's text states what happened, what was not changed, and what to do next.
 
 from __future__ import annotations
 
+from typing import cast
+
 EXIT_OK = 0
 EXIT_FAILED = 1
 EXIT_USAGE = 2
@@ -62,3 +64,10 @@ class BlockedError(ZktuiError):
     """A gate is closed, or the situation is unsafe or unknown."""
 
     exit_code = EXIT_BLOCKED
+
+
+def unwrap_group(error: BaseException) -> BaseException:
+    """Return the first error that a task group has caught, or else `error`. A group's own message names no cause."""
+    if not isinstance(error, BaseExceptionGroup):
+        return error
+    return unwrap_group(cast("BaseExceptionGroup[BaseException]", error).exceptions[0])

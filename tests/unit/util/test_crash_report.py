@@ -101,3 +101,15 @@ async def test_spawn_task_passes_error_to_callback() -> None:
     await asyncio.wait({spawn_task(work(), "work", errors.append)})
     await asyncio.sleep(0)
     assert [type(error) for error in errors] == [TimeoutError]
+
+
+def test_different_errors_of_a_task_group_are_each_named(tmp_path, capfd):
+    reporter = CrashReporter(tmp_path)
+    reporter.add(ExceptionGroup("outer", [ExceptionGroup("inner", [make_raised_error("no such member")])]))
+    reporter.add(ExceptionGroup("outer", [ValueError("bad zxid")]))
+
+    reporter.print_pending()
+
+    first, second = capfd.readouterr().err.splitlines()
+    assert first.startswith("zktui: internal error: LookupError: no such member.")
+    assert second.startswith("zktui: internal error: ValueError: bad zxid.")

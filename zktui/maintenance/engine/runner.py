@@ -79,6 +79,7 @@ from zktui.maintenance.state.pdb_timeline import BudgetTimeline
 from zktui.maintenance.state.run_state import MachineState
 from zktui.readers.failures.lookups import LookupMonitor, LookupReader
 from zktui.util.debug_log import log_crash
+from zktui.util.errors import unwrap_group
 from zktui.util.structs import replace
 
 
@@ -472,7 +473,8 @@ class Engine:
 
     def _on_internal_error(self, error: Exception) -> None:
         log_crash(error)
-        reason = f"Internal error: the run stopped ({type(error).__name__}: {error})"
+        cause = unwrap_group(error)
+        reason = f"Internal error: the run stopped ({type(cause).__name__}: {cause})"
         now = self._clock.now()
         outcome = build_outcome(replace(self._state, closing=RunStatus.FAILED), reason, now)
         data = outcome.to_json() | {"code": "internal-error"}

@@ -434,3 +434,16 @@ async def test_bug_after_a_read_fails_the_run_instead_of_hanging(tmp_path, monke
     harness = make_harness(tmp_path)
     await start_run(harness, ALL_NODES)
     assert (await wait_for_run_end(harness)).reason_code == "internal-error"
+
+
+async def test_bug_in_a_parallel_read_is_named_in_the_reason(tmp_path, monkeypatch):
+    async def fail(*_, **__):
+        raise LookupError("no such member")
+
+    harness = make_harness(tmp_path)
+    await start_run(harness, ALL_NODES)
+    monkeypatch.setattr(harness.members, "poll", fail)
+
+    run = await wait_for_run_end(harness)
+
+    assert run.reason == "Internal error: the run stopped (LookupError: no such member)"
