@@ -26,7 +26,7 @@ from zktui.util.redact import redact_secrets
 from zktui.util.text import sanitize
 
 MAX_MESSAGE_CHARS = 200
-"""The error message in the printed line is truncated to this length."""
+"""The message of an unexpected error is truncated to this length."""
 
 
 def report_crash(error: BaseException, state_dir: Path) -> None:
@@ -38,12 +38,17 @@ def report_crash(error: BaseException, state_dir: Path) -> None:
     terminal.write_stderr(_format_summary(error, _write_report(error, state_dir)))
 
 
-def _format_summary(error: BaseException, location: str) -> str:
+def format_internal_error(error: BaseException) -> str:
+    """Return the type and the text of an unexpected error, shortened and without secrets."""
     cause = unwrap_group(error)
     message = sanitize(redact_secrets(f"{type(cause).__name__}: {cause}"))
     if len(message) > MAX_MESSAGE_CHARS:
         message = message[:MAX_MESSAGE_CHARS] + "…"
-    return f"zktui: internal error: {message.removesuffix(': ')}. {location}\n"
+    return message.removesuffix(": ")
+
+
+def _format_summary(error: BaseException, location: str) -> str:
+    return f"zktui: internal error: {format_internal_error(error)}. {location}\n"
 
 
 def _write_report(error: BaseException, state_dir: Path) -> str:

@@ -20,6 +20,7 @@ from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.run_state import MachineState
+from zktui.util.crash_report import format_internal_error
 from zktui.util.text import format_count
 
 SHUTDOWN_TIMEOUT = 3.0
@@ -90,7 +91,7 @@ class RunRecorder:
         try:
             reply = await event_recorder.record(event)
         except Exception as error:  # noqa: BLE001 - report the failure, but never stop the run
-            self._report_failure(f"{type(error).__name__}: {error}", event)
+            self._report_failure(format_internal_error(error), event)
             return
         if not isinstance(reply, Success):
             self._report_failure(reply.message if isinstance(reply, Rejection) else reply.error, event)

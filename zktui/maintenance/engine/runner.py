@@ -78,8 +78,8 @@ from zktui.maintenance.state.journal import FileJournal, Journal, JournalError
 from zktui.maintenance.state.pdb_timeline import BudgetTimeline
 from zktui.maintenance.state.run_state import MachineState
 from zktui.readers.failures.lookups import LookupMonitor, LookupReader
+from zktui.util.crash_report import format_internal_error
 from zktui.util.debug_log import log_crash
-from zktui.util.errors import unwrap_group
 from zktui.util.structs import replace
 
 
@@ -285,7 +285,7 @@ class Engine:
         try:
             problem = save_report(journal.path)
         except Exception as error:  # noqa: BLE001 - a bug in the report must not fail the run
-            problem = f"Internal error: cannot create the report ({type(error).__name__}: {error})."
+            problem = f"Internal error: cannot create the report ({format_internal_error(error)})."
         if problem:
             self._append(
                 JournalEvent(seq=0, timestamp=0.0, kind=JournalKind.NOTE, text=problem, data={"code": "report-failed"})
@@ -454,7 +454,7 @@ class Engine:
         try:
             return await self._send(change)
         except Exception as error:  # noqa: BLE001 - the change may have taken effect, so its outcome is unknown
-            return NoResponse(f"{type(error).__name__}: {error}", sent_at)
+            return NoResponse(format_internal_error(error), sent_at)
 
     async def _send(self, change: Change) -> Reply[EvictionReceipt] | Reply[Node] | Reply[Lease] | Reply[object]:
         match change:
@@ -473,8 +473,7 @@ class Engine:
 
     def _on_internal_error(self, error: Exception) -> None:
         log_crash(error)
-        cause = unwrap_group(error)
-        reason = f"Internal error: the run stopped ({type(cause).__name__}: {cause})"
+        reason = f"Internal error: the run stopped ({format_internal_error(error)})"
         now = self._clock.now()
         outcome = build_outcome(replace(self._state, closing=RunStatus.FAILED), reason, now)
         data = outcome.to_json() | {"code": "internal-error"}

@@ -28,6 +28,7 @@ from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunComma
 from zktui.maintenance.snapshot.collect import discover_ensembles, read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.journal import read_journal
+from zktui.util.redact import REDACTED
 
 
 async def test_maintaining_all_nodes_takes_three_evictions_and_one_election(tmp_path: Path) -> None:
@@ -436,9 +437,9 @@ async def test_bug_after_a_read_fails_the_run_instead_of_hanging(tmp_path, monke
     assert (await wait_for_run_end(harness)).reason_code == "internal-error"
 
 
-async def test_bug_in_a_parallel_read_is_named_in_the_reason(tmp_path, monkeypatch):
+async def test_bug_in_a_parallel_read_is_named_without_its_secrets(tmp_path, monkeypatch):
     async def fail(*_, **__):
-        raise LookupError("no such member")
+        raise LookupError("https://ops:hunter2@proxy is down")
 
     harness = make_harness(tmp_path)
     await start_run(harness, ALL_NODES)
@@ -446,4 +447,4 @@ async def test_bug_in_a_parallel_read_is_named_in_the_reason(tmp_path, monkeypat
 
     run = await wait_for_run_end(harness)
 
-    assert run.reason == "Internal error: the run stopped (LookupError: no such member)"
+    assert run.reason == f"Internal error: the run stopped (LookupError: https://{REDACTED}@proxy is down)"
