@@ -34,6 +34,8 @@ from zktui.tui.app import ZktuiApp
 OUTPUT_DIR = Path(__file__).resolve().parent.parent / "screenshots"
 SIZE = (120, 36)
 SMALL_SIZE = (80, 23)
+WARM_UP_SECONDS = 15
+"""Rates and latencies need several readings."""
 FONT = "DejaVu Sans Mono"
 PICKER_TITLE, CONFIRMATION_TITLE = "Select the nodes to drain", "Start maintenance?"
 
@@ -152,7 +154,7 @@ async def capture_panes(driver: ScreenshotDriver, _: ClusterConnection) -> None:
     await driver.wait_for_text("PLAINTEXT")
     await driver.press("1")
     await driver.wait_for_text("zk-pdb allows 1")
-    await asyncio.sleep(15)  # rates and latencies need several readings
+    await asyncio.sleep(WARM_UP_SECONDS)
     driver.save_screenshot("ensemble")
     await driver.press("3", "z")
     await driver.wait_for_text("jmx_port", "quorum 3/3")
@@ -185,7 +187,7 @@ async def capture_problem(driver: ScreenshotDriver, _: ClusterConnection, cluste
 
     pauses = asyncio.create_task(keep_pausing())
     try:
-        await asyncio.sleep(15)  # rates and latencies need several readings
+        await asyncio.sleep(WARM_UP_SECONDS)
         await driver.wait_for_text("quorum 3/3", "keeps pausing")
         driver.save_screenshot("problem")
     finally:
@@ -196,6 +198,7 @@ async def capture_problem(driver: ScreenshotDriver, _: ClusterConnection, cluste
 
 async def capture_small_screen(driver: ScreenshotDriver, _: ClusterConnection) -> None:
     await driver.wait_for_text("zk-pdb")
+    await asyncio.sleep(WARM_UP_SECONDS)
     driver.save_screenshot("small")
 
 
