@@ -1,5 +1,5 @@
 # Needs the wheel from `make dist`. `make image` runs both steps.
-FROM docker.io/library/python:3.13-slim-trixie
+FROM docker.io/library/python:3.15-slim-trixie
 
 # ssh is for --exec.
 RUN apt-get update \

@@ -4,8 +4,8 @@ SHELL := /bin/bash
 unexport PYTHONDONTWRITEBYTECODE
 VENV := .venv
 PY := $(VENV)/bin/python
-PYTHON ?= $(shell for p in python3.11 python3.12 python3.13 python3 python; do \
-	"$$p" -c 'import sys; sys.exit(sys.version_info < (3, 11))' >/dev/null 2>&1 && { echo "$$p"; break; }; done)
+PYTHON ?= $(shell for p in python3.15 python3 python; do \
+	"$$p" -c 'import sys; sys.exit(sys.version_info < (3, 15))' >/dev/null 2>&1 && { echo "$$p"; break; }; done)
 PIP := $(PY) -m pip --quiet --disable-pip-version-check
 PROGRESS = $(PYTHON) -m scripts.progress
 PYTEST := $(PY) -m pytest -n auto --dist loadfile
@@ -18,7 +18,7 @@ E2E_FULL := e2e or (scenario and not no_nodes)
 VERSION := $(shell sed -n 's/^__version__ = "\(.*\)"/\1/p' zktui/__init__.py)
 RELEASE_FILES := $(addprefix dist/zktui-$(VERSION),.tar.gz -py3-none-any.whl -image.tar.gz)
 
-.PHONY: help demo test-tools test test-slow test-all test-sample coverage mutants quick unit pythons chaos tour e2e e2e-smoke vectors docs drain-table dist image try-dist check-tag release lint lint-workflows format screenshots bench lock clean need-python demo-tools zookeeper
+.PHONY: help demo test-tools test test-slow test-all test-sample coverage mutants quick unit chaos tour e2e e2e-smoke vectors docs drain-table dist image try-dist check-tag release lint lint-workflows format screenshots bench lock clean need-python demo-tools zookeeper
 .DEFAULT_GOAL := help
 # Prerequisites run in order, so that one apt-get command installs all system packages before .venv is created.
 .NOTPARALLEL:
@@ -67,28 +67,12 @@ tour: test-tools $(VENV)/.dev zookeeper ## every lesson by its keys in tmux, and
 unit: $(VENV)/.dev ## two minutes of unit tests, which need no Java
 	@$(PYTEST) -m "$(UNIT)" $(ARGS) tests/unit
 
-pythons: need-python ## the portable unit tests on every other installed Python from 3.11 on (NEWEST=1: on one)
-	@failed=; tested=; for version in 3.14 3.13 3.12 3.11; do \
-		test -z "$(NEWEST)" -o -z "$$tested" || break; \
-		for python in python$$version "$${PYENV_ROOT:-$$HOME/.pyenv}"/versions/$$version.*/bin/python; do \
-			"$$python" -c 'import ensurepip' 2>/dev/null || continue; \
-			test "$$version" != "$$($(PYTHON) -c 'import sys; print("%d.%d" % sys.version_info[:2])')" || continue 2; \
-			echo "Python $$version:"; tested=1; folder=$$(mktemp -d); \
-			$(MAKE) --no-print-directory VENV="$$folder/venv" PYTHON="$$python" UNIT=portable demo-tools zookeeper unit || failed="$$failed $$version"; \
-			rm -rf "$$folder"; continue 2; \
-		done; echo "Python $$version: not installed here"; \
-	done; \
-	test -n "$$tested" || { echo "No other Python from 3.11 on is installed, so nothing was tested."; exit 2; }; \
-	test -z "$$failed" || { echo "Failed on Python$$failed"; exit 1; }
-
-# Only for Python 3.13 does pyright check the fields in a change to a Struct (zktui/util/structs.py).
 lint: $(VENV)/.dev ## ruff, pyright strict and the import contracts
 	@$(VENV)/bin/ruff check zktui scripts tests
 	@$(VENV)/bin/ruff format --check zktui scripts tests
 	@$(VENV)/bin/lint-imports
 	@$(PY) -m scripts.check_core
 	@PYRIGHT_PYTHON_IGNORE_WARNINGS=1 $(VENV)/bin/pyright
-	@PYRIGHT_PYTHON_IGNORE_WARNINGS=1 $(VENV)/bin/pyright --pythonversion 3.13
 
 lint-workflows: ## check .github/workflows with actionlint (needs Go)
 	@go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yaml
@@ -149,7 +133,7 @@ screenshots: test-tools $(VENV)/.dev zookeeper ## take the screenshots on the de
 bench: test-tools $(VENV)/.dev zookeeper ## compare with kubectl, k9s and stern, and print every row (ARGS=--update: also refresh docs/benchmarks.md)
 	@$(PY) -m pytest -s $(ARGS) tests/bench
 
-LOCK := $(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-header --no-annotate
+LOCK := $(VENV)/bin/uv pip compile -q --universal --python-version 3.15 --generate-hashes --no-header --no-annotate
 lock: $(VENV)/.dev ## regenerate the lock files from pyproject.toml (ARGS=--upgrade for newer versions)
 	@$(LOCK) $(ARGS) pyproject.toml -o requirements.lock
 	@$(LOCK) $(ARGS) pyproject.toml --extra web --group dev -o requirements-dev.lock
@@ -162,7 +146,7 @@ clean: ## remove .venv and caches of this checkout
 # --- set-up ---------------------------------------------------------------------------------------------------------
 
 need-python:
-	@test -n "$(PYTHON)" || { echo "zktui needs Python 3.11 or later. On Debian or Ubuntu: apt-get install python3"; exit 2; }
+	@test -n "$(PYTHON)" || { echo "zktui needs Python 3.15 or later. Install it, for example with: uv python install 3.15"; exit 2; }
 
 demo-tools: need-python
 	@$(PYTHON) -m scripts.install_packages demo

@@ -17,7 +17,6 @@ from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 TESTS = Path(__file__).parent
 DEFAULT_MARKERS = "(not (cluster or slow) or smoke) and not explore"
 """The tests of `make test`: FAST in the Makefile."""
-PORTABLE_PACKAGES = ("cli", "clients/kube", "core", "operations/checks", "operations/rollout", "readers", "util")
 DIRECTORY_MARKERS = {
     "scenarios": ("cluster", "scenario"),
     "embedded": ("cluster",),
@@ -26,7 +25,6 @@ DIRECTORY_MARKERS = {
     "tour": ("cluster", "tour"),
     "bench": ("cluster", "bench"),
     "packages": ("cluster", "packages"),
-    **{f"unit/{package}": ("portable",) for package in PORTABLE_PACKAGES},
 }
 HEAVY_PATHS = (
     # Whole runs on a simulated cluster

@@ -27,10 +27,7 @@ def main() -> int:
         code = cli.main()
         # All output is written, so Ctrl-C may end the process silently from here on.
         signal.signal(signal.SIGINT, signal.SIG_DFL)
-    except BaseException as error:
-        # Python 3.11 wraps a Ctrl-C in a RuntimeError if it arrives while a class is being created.
-        if not isinstance(error, KeyboardInterrupt) and not isinstance(error.__cause__, KeyboardInterrupt):
-            raise
+    except KeyboardInterrupt:
         sys.stderr.write("zktui: interrupted.\n")
         code = 130
     return code

@@ -19,7 +19,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - uses: actions/setup-go@v5
         with:
           go-version-file: tests/e2e/go/kubernetes/go.mod
@@ -33,11 +33,11 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: "17"
+          java-version: "25"
       # In a user namespace, even root cannot enter the runner's private home, which holds the checkout.
       - run: chmod o+x "$HOME"
       # Root may create user namespaces, which Ubuntu 24.04 denies to other users. In CI a skipped test fails the run.
@@ -51,11 +51,11 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: "17"
+          java-version: "25"
       - uses: actions/setup-go@v5
         with:
           go-version-file: tests/e2e/go/kubernetes/go.mod
@@ -78,11 +78,11 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: "17"
+          java-version: "25"
       # In a user namespace, even root cannot enter the runner's private home, which holds the checkout.
       - run: chmod o+x "$HOME"
       - run: sudo --preserve-env env "PATH=$PATH" make image try-dist

@@ -19,11 +19,11 @@ jobs:
       - run: make check-tag
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: "17"
+          java-version: "25"
       # In a user namespace, even root cannot enter the runner's private home, which holds the checkout.
       - run: chmod o+x "$HOME"
       # Root may create user namespaces, which Ubuntu 24.04 denies to other users.

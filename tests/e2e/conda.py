@@ -17,25 +17,25 @@ VERSION = "1.34.3"
 PACKAGES = (f"kubernetes-server={VERSION}", f"kubernetes-client={VERSION}")
 
 
-def install(micromamba: str) -> Path:
+def create_environment(prefix: Path, *arguments: str) -> None:
+    """Create an environment with micromamba. The arguments are packages and further options."""
+    channel = ["--override-channels", "--channel", "conda-forge"]
+    command = ["micromamba", "create", "--yes", "--quiet", "--prefix", str(prefix), *channel, *arguments]
+    subprocess.run(command, stdin=subprocess.DEVNULL, stdout=sys.stderr, check=True)
+
+
+def install() -> Path:
     """Return the directory with the Kubernetes binaries, installing them into the cache on first use."""
-
-    def create_environment(directory: Path) -> None:
-        channel = ["--override-channels", "--channel", "conda-forge"]
-        command = [micromamba, "create", "--yes", "--quiet", "--prefix", str(directory / "env"), *channel, *PACKAGES]
-        subprocess.run(command, stdin=subprocess.DEVNULL, stdout=sys.stderr, check=True)
-
     target = cache.get_entry_dir("conda-kubernetes", PACKAGES)
-    cache.ensure_built(target, create_environment)
+    cache.ensure_built(target, lambda directory: create_environment(directory / "env", *PACKAGES))
     return target / "env" / "bin"
 
 
 def main() -> int:
-    micromamba = shutil.which("micromamba")
-    if micromamba is None:
+    if not shutil.which("micromamba"):
         return 0
     try:
-        sys.stdout.write(f"{install(micromamba)}\n")
+        sys.stdout.write(f"{install()}\n")
     except subprocess.CalledProcessError as error:
         sys.stderr.write(
             f"micromamba could not install Kubernetes {VERSION} (exit code {error.returncode}). Nothing was cached. "

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
@@ -44,8 +43,8 @@ def import_image(backend, node):
 @pytest.fixture(scope="module")
 def job_objects(live_cluster, tmp_path_factory):
     """What the guide's Job needs: the image and the label on the spare node, the roles, a Secret and a PVC."""
-    if shutil.which("buildah") is None:
-        pytest.skip("buildah is not on the PATH")
+    if missing := zktui_image.list_missing_tools():
+        pytest.skip(f"not on the PATH: {', '.join(missing)}")
     folder = tmp_path_factory.mktemp("job")
     import_image(live_cluster.backend, SPARE_NODE)
     volume = make_volume(folder, "default", "zktui-state", owner=JOB_USER_ID)

@@ -13,14 +13,21 @@ from pathlib import Path
 
 from hatchling.builders.wheel import WheelBuilder
 
-from tests.e2e import cache, gobuild, images
+from tests.e2e import cache, conda, gobuild, images
 from tests.e2e.__main__ import log_progress, print_stdout
 from tests.e2e.cluster import REPO_ROOT
 
 IMAGE = "docker.io/library/zktui:e2e"
 DEBIAN_SUITE = "trixie"
+PYTHON_PACKAGE = "python=3.15"
+PYTHON_PREFIX = "/opt/python"
+TOOLS = ("buildah", "micromamba")
 CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 CONTEXT_FILES = ("Dockerfile", ".dockerignore", "requirements.lock")
+
+
+def list_missing_tools() -> list[str]:
+    return [tool for tool in TOOLS if not shutil.which(tool)]
 
 
 def build_base() -> str:
@@ -28,9 +35,11 @@ def build_base() -> str:
 
     def populate(output_dir: Path) -> None:
         root = output_dir / "root"
-        log_progress(f"images: Debian {DEBIAN_SUITE} with Python, by debootstrap")
-        images.install_debian(root, DEBIAN_SUITE, ("python3-venv", "ca-certificates"), log_progress)
-        images.run_tool("chroot", str(root), "/usr/bin/python3", "-m", "venv", "/usr/local")
+        log_progress(f"images: Debian {DEBIAN_SUITE} by debootstrap, with Python from conda-forge")
+        images.install_debian(root, DEBIAN_SUITE, ("ca-certificates",), log_progress)
+        prefix = root / PYTHON_PREFIX.removeprefix("/")
+        conda.create_environment(prefix, "--always-copy", "--relocate-prefix", PYTHON_PREFIX, PYTHON_PACKAGE)
+        images.run_tool("chroot", str(root), f"{PYTHON_PREFIX}/bin/python3", "-m", "venv", "/usr/local")
         # pip must trust what this machine trusts, such as the CA of a proxy.
         shutil.copyfile(ssl.get_default_verify_paths().cafile or CA_BUNDLE, root / CA_BUNDLE.removeprefix("/"))
         environment = ["PATH=/usr/local/bin:/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin", f"PIP_CERT={CA_BUNDLE}"]
@@ -68,5 +77,5 @@ if __name__ == "__main__":
     parser.add_argument("--base", action="store_true", help="build only the base, and print its name")
     if parser.parse_args().base:
         print_stdout(build_base())
-    elif shutil.which("buildah"):  # without it, the image's tests say why they are skipped
+    elif not list_missing_tools():  # otherwise, the image's tests say why they are skipped
         build()

@@ -61,8 +61,6 @@ def _main(argv: Sequence[str]) -> int:
         terminal.write_stderr("zktui: interrupted.\n")
         return EXIT_INTERRUPTED
     except Exception as error:  # any other error is reported in one line
-        if isinstance(error.__cause__, KeyboardInterrupt):
-            raise  # See `zktui.__main__`.
         if isinstance(error, UnicodeEncodeError) and codecs.lookup(error.encoding) == codecs.lookup(_FS_ENCODING):
             reason = f"Cannot encode {error.object!r} in the locale's encoding, {_FS_ENCODING}."
             terminal.write_stderr(f"zktui: {reason} Set LC_ALL=C.UTF-8.\n")

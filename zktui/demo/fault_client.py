@@ -58,7 +58,8 @@ def call_fault_api(kubeconfig: Path, body: JsonObject | None = None) -> JsonObje
         with opener.open(request, timeout=30) as reply:
             return json.load(reply)
     except urllib.error.HTTPError as exc:
-        status: Any = json.load(exc)
+        with exc:
+            status: Any = json.load(exc)
         raise FaultApiError(str(status.get("message", exc))) from exc
     except OSError as exc:
         reason = getattr(exc, "reason", exc)

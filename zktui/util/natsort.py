@@ -7,7 +7,8 @@ import re
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
-from os.path import commonprefix
+
+from zktui.util.text import find_common_prefix
 
 SORT_CHUNK_SIZE = 20_000
 """The number of names that are sorted at a time, because one `sort` of a million blocks every other thread.
@@ -72,7 +73,7 @@ def _is_text_order_natural(runs: Sequence[Sequence[str]]) -> bool:
 
     lowest = min(run[0] for run in runs)
     highest = max(run[-1] for run in runs)
-    prefix_length = len(commonprefix([lowest, highest]))  # noqa: RUF071 - names, not paths
+    prefix_length = len(find_common_prefix([lowest, highest]))
     for run in runs:
         suffixes = "".join([name[prefix_length:] for name in run])
         if suffixes and not (suffixes.isascii() and suffixes.isdecimal()):

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from os.path import commonprefix
+
+from zktui.util.text import find_common_prefix
 
 REDACTED = "[hidden]"
 _SECRET_PATTERNS = (
@@ -116,7 +117,7 @@ def redact_message(message: str) -> str:
     # A secret that the cut has made unrecognizable is redacted only in the longer text, so the two differ from there.
     shorter = _redact_lines(message[:MAX_MESSAGE_CHARS])
     longer = _redact_lines(message[: 2 * MAX_MESSAGE_CHARS])
-    return f"{commonprefix((shorter, longer))}…"  # noqa: RUF071 - texts, not paths
+    return f"{find_common_prefix((shorter, longer))}…"
 
 
 def _redact_lines(text: str) -> str:

@@ -121,7 +121,7 @@ def format_path(path: Path) -> str:
     """Return the path with the home directory abbreviated to ~."""
     try:
         return str("~" / path.relative_to(Path.home()))
-    except (ValueError, RuntimeError):
+    except ValueError, RuntimeError:
         return str(path)
 
 
@@ -171,6 +171,16 @@ def group_names(texts: Mapping[str, str]) -> str:
     for name, text in texts.items():
         names_by_text.setdefault(text, []).append(name)
     return "; ".join(f"{text} ({join_names(names)})" for text, names in names_by_text.items())
+
+
+def find_common_prefix(texts: Sequence[str]) -> str:
+    """Return the longest text with which all of `texts` begin. There must be at least one."""
+    lowest = min(texts)
+    highest = max(texts)
+    for index, char in enumerate(lowest):
+        if char != highest[index]:
+            return lowest[:index]
+    return lowest
 
 
 def format_time(timestamp: float, *, seconds: bool = True) -> str:

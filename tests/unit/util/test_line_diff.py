@@ -48,7 +48,7 @@ def test_diff_turns_the_old_text_into_the_new_one(monkeypatch, time_limit):
 
 @pytest.mark.parametrize(("old", "new"), [("a", "b"), ("", "ab"), ("ab", ""), ("abcdefghijklm", "aXcdefghijkm")])
 def test_format_is_that_of_difflib(old, new):
-    assert list(iter_unified_diff(old, new)) == list(difflib.unified_diff(old, new, lineterm=""))[2:]
+    assert list(iter_unified_diff(old, new)) == list(difflib.unified_diff(list(old), list(new), lineterm=""))[2:]
 
 
 @pytest.mark.slow

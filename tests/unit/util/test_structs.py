@@ -36,7 +36,7 @@ WRONG = [
 def test_wrong_field_name_or_type_is_a_type_error(tmp_path):
     lines, file = [*HEADER, *(f"    {call}" for call in (*RIGHT, *WRONG))], tmp_path / "changes.py"
     file.write_text("\n".join(lines))
-    options = ["--outputjson", "--pythonversion", "3.13", "--pythonpath", sys.executable]
+    options = ["--outputjson", "--pythonpath", sys.executable]
     command = [sys.executable, "-m", "pyright", *options, file]
     output = subprocess.run(command, cwd=ROOT, capture_output=True, check=False, timeout=3 * DEADLINE).stdout
     errors = json.loads(output)["generalDiagnostics"]

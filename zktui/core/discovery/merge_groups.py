@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
-from os.path import commonprefix
 from typing import NamedTuple
 
 from zktui.core.kube.labels import Labels, Selector
@@ -18,6 +17,7 @@ from zktui.core.zookeeper.server_address import is_wildcard_host, normalize_host
 from zktui.core.zookeeper.timing import find_slowest_timing
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberSlot, Server, ServerRole, VoterView
 from zktui.util.structs import replace
+from zktui.util.text import find_common_prefix
 
 _INSTANCE_LABEL = "app.kubernetes.io/instance"
 
@@ -206,7 +206,7 @@ def _choose_name(groups: Sequence[Ensemble]) -> str:
     names = [group.name for group in groups]
     if len(names) == 1:
         return names[0]
-    prefix = commonprefix(names).rstrip("0123456789").rstrip("-._")  # noqa: RUF071 - names, not paths
+    prefix = find_common_prefix(names).rstrip("0123456789").rstrip("-._")
     return prefix or names[0]
 
 

@@ -6,7 +6,6 @@ import asyncio
 import json
 import secrets
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 from typing import Any
 
 from aiohttp import web
@@ -99,8 +98,7 @@ class ApiServer:
         await runner.cleanup()
         for transport in filter(None, open_transports):
             # Closing a TLS connection without aborting it waits 30 s for the client's close_notify.
-            with suppress(AttributeError):  # Python 3.11.2 raises this if the connection is already closed
-                transport.abort()
+            transport.abort()
         await self._listener.close_connections()
 
     async def restart(self, seconds: float) -> None:

@@ -47,7 +47,6 @@ class Controller:
                 except Exception:  # a controller that exited would silently break the cluster
                     log.exception("%s", type(self).__name__)
                     requeue_after = RETRY_SECONDS
-                # Python 3.11's `wait_for` would lose a cancellation that arrives together with a change.
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(requeue_after):
                         await self._wake.wait()

@@ -15,8 +15,9 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+# The system call numbers are the same on every architecture.
+SYS_PIDFD_OPEN = 434
 SYS_PIDFD_GETFD = 438
-"""The system call number, which is the same on every architecture."""
 CUT_INTERVAL = 0.1
 """The seconds between two sweeps. Sweeps alone are too slow, so the pod must also be isolated in DNS."""
 
@@ -25,7 +26,13 @@ _libc = ctypes.CDLL(None, use_errno=True) if sys.platform.startswith("linux") el
 
 def is_supported() -> bool:
     """Return whether this system supports `pidfd_open`."""
-    return _libc is not None and hasattr(os, "pidfd_open")
+    if _libc is None:
+        return False
+    try:
+        os.close(_open_pidfd(os.getpid()))
+    except OSError:
+        return False
+    return True
 
 
 def cut_connections(pid: int) -> int:
@@ -35,7 +42,7 @@ def cut_connections(pid: int) -> int:
     """
     own_addresses = _list_own_addresses()
     count = 0
-    pidfd = os.pidfd_open(pid)
+    pidfd = _open_pidfd(pid)
     try:
         for fd in _iter_socket_fds(pid):
             sock = _duplicate_socket(pidfd, fd)
@@ -49,6 +56,16 @@ def cut_connections(pid: int) -> int:
     finally:
         os.close(pidfd)
     return count
+
+
+def _open_pidfd(pid: int) -> int:
+    """Call `pidfd_open`. Portable builds of Python, such as conda-forge's, lack `os.pidfd_open`."""
+    assert _libc is not None
+    pidfd = _libc.syscall(SYS_PIDFD_OPEN, pid, 0)
+    if pidfd < 0:
+        code = ctypes.get_errno()
+        raise OSError(code, os.strerror(code))
+    return pidfd
 
 
 def _iter_socket_fds(pid: int) -> Iterator[int]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import ClassVar
@@ -16,6 +15,7 @@ from textual.widget import Widget
 from textual.widgets import Input, Label
 
 from zktui.tui.support.app_access import get_app
+from zktui.util.text import find_common_prefix
 
 Completer = Callable[[str], Awaitable[Sequence[str]]]
 """A function that returns all completions of the entered text."""
@@ -169,7 +169,7 @@ class Prompt(Horizontal):
         completions = await completer(text)
         if not completions or not self.is_open or self.query_one(PromptInput).value != text:
             return  # the user has typed more in the meantime
-        prefix = os.path.commonprefix(list(completions))  # noqa: RUF071  # these are strings, not paths
+        prefix = find_common_prefix(completions)
         self._completions = completions
         self._set_text(prefix if len(prefix) > len(text) else completions[0])
 

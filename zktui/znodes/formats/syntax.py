@@ -11,6 +11,8 @@ from zktui.znodes.formats.detect import decode_value
 
 MAX_YAML_DEPTH = 200
 """A document that nests deeper is not judged, because the parser's time grows with the square of the depth."""
+_LIBYAML_DEPTH_PROBLEM = "exceeded maximum nesting depth"
+"""The scanner reads ahead, so it can reach its own limit before it yields the events that exceed `MAX_YAML_DEPTH`."""
 
 
 class _UnjudgedError(Exception):
@@ -26,7 +28,7 @@ def find_broken_syntax_reason(old: bytes | None, new: bytes | None) -> str:
             if old_text is None or find_error(old_text):
                 continue
             error = "it is not text" if new_text is None else find_error(new_text)
-        except (_UnjudgedError, RecursionError):
+        except _UnjudgedError, RecursionError:
             return ""
         return f"The value was valid {name}, and no longer is: {error}." if error else ""
     return ""
@@ -76,6 +78,8 @@ def _find_yaml_error(text: str) -> str:
             if depth > MAX_YAML_DEPTH:
                 raise _UnjudgedError
     except yaml.MarkedYAMLError as error:
+        if error.problem == _LIBYAML_DEPTH_PROBLEM:
+            raise _UnjudgedError from error
         mark = error.problem_mark
         position = f" at line {mark.line + 1}, column {mark.column + 1}" if mark else ""
         return f"{error.problem}{position}"

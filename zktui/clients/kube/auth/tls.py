@@ -68,7 +68,7 @@ def create_ssl_context(material: TlsMaterial, user_label: str = "", cluster_labe
     context = create_urllib3_context()
     context.sslsocket_class = IsolatedTlsSocket
     context.set_alpn_protocols(["http/1.1"])
-    # Python 3.13 requires extensions that many cluster CAs lack. kubectl (Go) does not.
+    # By default, Python requires extensions that many cluster CAs lack. kubectl (Go) does not.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     # Go trusts any CA in the kubeconfig, even an intermediate one. OpenSSL would otherwise look for its root.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
