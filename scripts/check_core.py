@@ -1,7 +1,5 @@
 """Fails if `zktui/core` waits or does I/O in a way that needs no import. The import contracts cover the other ways."""
 
-from __future__ import annotations
-
 import ast
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`make demo`: open the UI on a demo cluster or, without a terminal, drain the leader's node with the commands."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """`python -m scripts.install_packages venv|demo|test` installs the missing system packages with apt-get."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import shutil

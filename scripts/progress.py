@@ -1,7 +1,5 @@
 """`python -m scripts.progress LABEL COMMAND...` runs the command, and shows one line of progress while it is silent."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Build certificates with chosen expiry dates, and key stores that hold them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """A kazoo client that keeps changing the number of znodes, in single writes and in large multis."""
 
-from __future__ import annotations
-
 import random
 import threading
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Shared hooks and fixtures: the real cluster, cleanup after each scenario, and failure on skipped tests in CI."""
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

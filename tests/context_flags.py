@@ -1,7 +1,5 @@
 """Find command lines that lack connection flags, and would therefore use the shell's current context."""
 
-from __future__ import annotations
-
 import re
 
 _KUBECTL_COMMANDS = (

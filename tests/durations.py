@@ -3,8 +3,6 @@
 `python -m tests.durations REPORT` records the durations in a JUnit report. tests/README.md has the commands.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import sys

@@ -1,7 +1,5 @@
 """A shell command that a test holds and releases, and that records each of its starts and ends in files."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex
@@ -51,7 +49,7 @@ def is_group_alive(group: int) -> bool:
     """Return whether the process group has a process other than a zombie."""
     try:
         os.killpg(group, 0)
-    except (ProcessLookupError, PermissionError):  # macOS denies signals to zombies
+    except ProcessLookupError, PermissionError:  # macOS denies signals to zombies
         return False
     states = []
     for path in Path("/proc").glob("[0-9]*"):

@@ -3,8 +3,6 @@
 A file is never split, because its tests share fixtures that are slow to set up.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections import defaultdict

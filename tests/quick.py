@@ -6,8 +6,6 @@ indirectly, and the nearest tests are selected first. A changed file that is not
 modules that mention its name and to the modules in its folder.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -1,7 +1,5 @@
 """The source of a release, taken from the repository's history. It runs with this interpreter's libraries."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`make screenshots`: drive the real app by keys on a demo cluster, and write screenshots/*.png and cast.gif."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import io

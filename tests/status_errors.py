@@ -1,7 +1,5 @@
 """Error statuses of an API server, injected by embedded/faults.py and scenarios/fault_proxy.py."""
 
-from __future__ import annotations
-
 from zktui.demo.storage.errors import ApiError
 
 PDB_DENIAL_DETAILS = {

@@ -1,7 +1,5 @@
 """A kazoo client that loads a real server, and measures its own requests."""
 
-from __future__ import annotations
-
 import threading
 import time
 from contextlib import suppress

@@ -4,8 +4,6 @@ The Makefile selects each tier by a marker expression, and a bare `pytest` selec
 describes the markers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from functools import cache
 from pathlib import Path

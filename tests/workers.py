@@ -7,8 +7,6 @@ takes the longest file first, which leaves the short ones for the end.
 With real nodes, each worker has a whole Kubernetes cluster, so there are far fewer workers.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """The entry point of `python -m zktui` and of the `zktui` command."""
 
-from __future__ import annotations
-
 import _thread
 import atexit
 import importlib

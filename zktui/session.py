@@ -1,7 +1,5 @@
 """The session that `cli.bootstrap` passes to a front end, with the store and the connected clients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property

@@ -3,8 +3,6 @@
 Usage: python tests/bench/baseline_app.py
 """
 
-from __future__ import annotations
-
 import importlib
 
 from textual.app import App, ComposeResult

@@ -3,8 +3,6 @@
 Usage: python -m tests.bench.baseline_pods
 """
 
-from __future__ import annotations
-
 import re
 
 from zktui.clients.kube.rest.endpoint import ApiEndpoint

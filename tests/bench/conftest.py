@@ -3,8 +3,6 @@
 A run prints its tables. With --update, it also refreshes the rows that docs/benchmarks.md shows.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import subprocess

@@ -1,7 +1,5 @@
 """What a program costs in CPU time, memory and requests, and the rows that show it on the results page."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from typing import NamedTuple

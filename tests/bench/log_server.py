@@ -6,8 +6,6 @@ The logs have LINES lines from the last half hour, and then RATE lines per secon
 input closes.
 """
 
-from __future__ import annotations
-
 import itertools
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The benchmark's results: medians, their ranges, and ratios to other tools. docs/benchmarks.md has a selection."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """What the benchmarks read from a screen: whether members serve, and whether one has failed."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

@@ -3,8 +3,6 @@
 The screen is rendered from that record later, so that inspecting it neither delays nor shifts a measurement.
 """
 
-from __future__ import annotations
-
 import os
 import pty
 import signal

@@ -1,7 +1,5 @@
 """Benchmarks for the cost of an idle screen."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Generator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Benchmarks on a cluster of 10,000 pods and 1,000 nodes, of which zktui shows three members and the nodes."""
 
-from __future__ import annotations
-
 import re
 import sys
 import time

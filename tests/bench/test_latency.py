@@ -1,7 +1,5 @@
 """Benchmarks for how soon the screen shows a failure, and how soon it responds to a key."""
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Benchmarks for the UI on an ensemble under steady load."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Benchmarks for 500,000 log lines and for 20,000 lines per second, against stern, kubectl and k9s on one server."""
 
-from __future__ import annotations
-
 import json
 import re
 import statistics

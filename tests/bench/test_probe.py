@@ -1,7 +1,5 @@
 """A benchmark for the CPU time that `zktui probe` uses while it holds a session with each of three members."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """Benchmarks against a released commit: startup, `zktui status`, the help, and memory with 10,000 pods."""
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from pathlib import Path

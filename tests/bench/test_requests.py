@@ -1,7 +1,5 @@
 """A benchmark that counts the API requests of one maintenance by verb, as the server's audit log would."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from pathlib import Path

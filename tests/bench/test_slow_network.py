@@ -1,7 +1,5 @@
 """Benchmarks over a slow link, with 100 ms of delay and 1 Mbit/s in each direction."""
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Callable, Mapping

@@ -3,8 +3,6 @@
 They run on the real cluster, because k9s starts much more slowly against the demo cluster's API server.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections import defaultdict

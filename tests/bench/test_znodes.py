@@ -1,7 +1,5 @@
 """Benchmarks with 100,000 and 1,000,000 znodes, against ZooKeeper's own client on the same server."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

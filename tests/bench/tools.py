@@ -1,7 +1,5 @@
 """Builds and starts zktui and the tools that it is compared with, in the versions that tests/e2e/go pins."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """`make chaos`: run every workload under every fault, a soak test, or a test for false alarms."""
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

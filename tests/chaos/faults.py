@@ -1,7 +1,5 @@
 """Network faults between zktui and the API server that start at a chosen request and last for some seconds."""
 
-from __future__ import annotations
-
 import random
 import re
 import time

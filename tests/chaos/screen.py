@@ -1,7 +1,5 @@
 """What the chaos tests read from the main screen."""
 
-from __future__ import annotations
-
 import re
 
 HEALTHY_QUORUM = "quorum 3/3"

@@ -1,7 +1,5 @@
 """Watch a healthy ensemble under changing load, and list every problem that zktui names."""
 
-from __future__ import annotations
-
 import json
 import random
 import re

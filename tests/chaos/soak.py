@@ -1,7 +1,5 @@
 """A soak test that keeps the TUI open while members, nodes, the API server and the network fail and recover."""
 
-from __future__ import annotations
-
 import random
 import re
 import statistics

@@ -1,7 +1,5 @@
 """The short form of `make chaos`: a few workloads, each under one fault. ZKTUI_SEED=17 picks other faults."""
 
-from __future__ import annotations
-
 import os
 import random
 from pathlib import Path

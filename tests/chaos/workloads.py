@@ -1,7 +1,5 @@
 """The commands to run under network faults, and the invariants that must hold whatever their outcome."""
 
-from __future__ import annotations
-
 import random
 import re
 import sys

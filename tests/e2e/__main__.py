@@ -5,8 +5,6 @@ build, up, down and status act on the cluster. reboot, replace, poweroff and pow
 Exit codes: 0 success; 1 failure; 2 usage error; 75 skipped because of a missing requirement, which is printed.
 """
 
-from __future__ import annotations
-
 import argparse
 import signal
 import subprocess

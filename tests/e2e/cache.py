@@ -1,7 +1,5 @@
 """The build cache. It lives outside the checkout, and each entry is named by a hash of its inputs."""
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import os

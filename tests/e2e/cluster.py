@@ -1,7 +1,5 @@
 """Starting, stopping and inspecting a complete test cluster."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess
@@ -9,7 +7,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.e2e import controlplane, gobuild, network, nodes, reservations
@@ -18,8 +16,6 @@ from tests.e2e.gobuild import ProgressCallback
 from tests.e2e.network import ClusterNetwork
 from tests.e2e.process_registry import ProcessRegistry
 from tests.scenarios.cleanup import CleanupGuard
-
-T = TypeVar("T")
 
 REPO_ROOT = Path(__file__).parents[2]
 REAL, KWOK = "real", "kwok"
@@ -202,7 +198,7 @@ def has_condition(node: dict[str, Any], condition_type: str) -> bool:
     )
 
 
-def poll_until(description: str, check: Callable[[], T | None], timeout: float) -> T:
+def poll_until[T](description: str, check: Callable[[], T | None], timeout: float) -> T:
     """Return the first truthy result of `check`, or raise TimeoutError. A failed kubectl call is retried."""
     deadline = time.monotonic() + timeout
     while True:

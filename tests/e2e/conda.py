@@ -4,8 +4,6 @@
 the cluster uses the Go build.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Cluster fixtures for the end-to-end tests, with real nodes or with simulated ones."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from pathlib import Path
 

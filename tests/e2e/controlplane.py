@@ -1,7 +1,5 @@
 """Runs etcd, the API server, the controller manager and the scheduler as local processes."""
 
-from __future__ import annotations
-
 import ipaddress
 import socket
 import subprocess

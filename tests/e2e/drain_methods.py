@@ -1,7 +1,5 @@
 """The methods of draining every node once: with zktui's wizard, with headless zktui, and with kubectl."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -8,8 +8,6 @@ Wrapper modules are needed because the go.mod files of etcd and Kubernetes conta
 modules (k8s.io/api, …) are replaced with their published versions.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -4,8 +4,6 @@ Each node's store consists of hard links to these files, which is safe because i
 images on every node would cost ten CPU seconds and gigabytes of writes per cluster.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -7,8 +7,6 @@ The ZooKeeper image has the layout of the official image, so manifests for that 
 a JRE, bash, hostname, numfmt, ps, pkill and nc. Debian comes from debootstrap, and the jars from Maven.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

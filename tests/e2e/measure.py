@@ -8,8 +8,6 @@ The results of all runs are saved in measured.jsonl next to this file, and docs/
 Exit codes: 0 success; 1 a run failed, and the reason is printed; 75 a requirement is missing on this machine.
 """
 
-from __future__ import annotations
-
 import argparse
 import dataclasses
 import json

@@ -3,8 +3,6 @@
 ``python -m tests.e2e.measurement_report`` regenerates the page from the data file.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import statistics

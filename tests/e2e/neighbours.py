@@ -4,8 +4,6 @@ Without it, the node's bridge loses its carrier along with the member's pod, and
 address fails after 3 s. With it, that address does not respond at all.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Generator
 from contextlib import contextmanager

@@ -8,8 +8,6 @@ Services in the upper half. Nothing is routed outside: nodes have no default rou
 masquerading. kube-proxy runs inside each node's namespace, so the host itself cannot reach a Service.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,22 +1,18 @@
 """Starts the nodes: real ones, with containerd, a kubelet and kube-proxy in their own namespaces, or kwok's."""
 
-from __future__ import annotations
-
 import json
 import os
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from tests.deadline import DEADLINE
 from tests.e2e import gobuild, image_store, network
 from tests.e2e.network import ClusterNetwork
 from tests.e2e.pki import CertificateAuthority
 from tests.e2e.process_registry import ProcessRegistry
-
-T = TypeVar("T")
 
 HERE = Path(__file__).parent
 CLUSTER_DOMAIN = "cluster.local"
@@ -176,7 +172,7 @@ def _find_child_pid(pid: int) -> int | None:
     return int(children[0]) if children else None
 
 
-def _poll_until(description: str, check: Callable[[], T | None], timeout: float = DEADLINE) -> T:
+def _poll_until[T](description: str, check: Callable[[], T | None], timeout: float = DEADLINE) -> T:
     deadline = time.monotonic() + timeout
     while not (result := check()):
         if time.monotonic() > deadline:

@@ -4,8 +4,6 @@ Each case runs with both programs on the real cluster, and on the embedded clust
 test_parity.py here and in tests/embedded). Run as a module, it prints them, for `make drain-table`.
 """
 
-from __future__ import annotations
-
 import enum
 import sys
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Creates a parity case's pods on a node, drains it with kubectl or zktui, and reports what happened to the pods."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

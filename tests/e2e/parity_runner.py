@@ -1,7 +1,5 @@
 """Runs one parity case on one cluster with both programs, and checks their results."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 
 from tests.e2e.gobuild import KUBERNETES_VERSION

@@ -1,7 +1,5 @@
 """The cluster's certificate authority, certificates and kubeconfigs, generated with openssl."""
 
-from __future__ import annotations
-
 import base64
 import json
 import subprocess

@@ -3,8 +3,6 @@
 Each function raises RuntimeError if the directory has no cluster with such a node.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Generator

@@ -1,7 +1,5 @@
 """An on-disk record of started processes, so that another process can stop exactly those, even after a crash."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
@@ -173,7 +171,7 @@ def _read_start_time(pid: int) -> int | None:
         child.poll()
     try:
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None
     return None if fields[0] in "ZX" else int(fields[19])
 

@@ -10,8 +10,6 @@ statistics as JSON.
 Exit codes: 0 monitoring completed, whatever the result; 1 there was no ensemble to monitor, or SIGTERM was received.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import contextlib
@@ -139,7 +137,7 @@ async def query_srvr(
             reader, writer = await asyncio.open_connection(address, port, ssl=tls)
             writer.write(b"srvr")
             text = (await reader.read()).decode(errors="replace")
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         return "", None
     finally:
         if writer is not None:

@@ -4,8 +4,6 @@ A sample holds the `srvr` replies of all members at one moment. Its state is ass
 durations are only as precise as the sampling interval (0.1 s). An unresponsive member counts as not serving.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field

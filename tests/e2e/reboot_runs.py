@@ -1,7 +1,5 @@
 """What the tests of reboot runs share: zktui in the background, and witnesses that do not depend on it."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Generator

@@ -6,8 +6,6 @@ to those cases.
 Exit codes: 0 success, or no difference; 1 differences or failure; 75 skipped because of a missing requirement.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

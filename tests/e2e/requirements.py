@@ -1,7 +1,5 @@
 """Checks the machine's requirements for each part of the end-to-end tests, and installs small missing packages."""
 
-from __future__ import annotations
-
 import os
 import platform
 import shutil

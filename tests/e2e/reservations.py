@@ -5,8 +5,6 @@ use the same subnet, and the leftovers of a killed run can be found in any direc
 when the last cluster stops.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

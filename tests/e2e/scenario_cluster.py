@@ -1,7 +1,5 @@
 """Runs the scenarios on the real cluster, through the same interface as the embedded cluster."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """The manifests that are measured: the project's own, and one modeled on the Kubernetes tutorial."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, cast
 

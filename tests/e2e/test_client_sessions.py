@@ -1,7 +1,5 @@
 """The report's count of expired sessions, compared with what real clients on the real cluster saw."""
 
-from __future__ import annotations
-
 import json
 import signal
 import socket

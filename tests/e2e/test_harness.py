@@ -1,7 +1,5 @@
 """Tests of the harness: the cluster has real nodes, pods and DNS, and leaves nothing behind when it stops."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal
@@ -167,7 +165,7 @@ def read_cmdline(pid: int) -> bytes:
     """Return the process's command line, or an empty value if it has exited."""
     try:
         return Path(f"/proc/{pid}/cmdline").read_bytes()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return b""
 
 

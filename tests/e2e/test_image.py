@@ -1,7 +1,5 @@
 """The container image as a pod: the Job and the service account of the drain guide, in a `restricted` namespace."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from dataclasses import dataclass

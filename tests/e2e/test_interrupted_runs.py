@@ -1,7 +1,5 @@
 """A run that is stopped or loses its API server continues safely, on real nodes and a real API server."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """A rolling maintenance of all four nodes of the real cluster, measured by the external quorum monitor."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

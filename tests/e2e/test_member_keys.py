@@ -1,7 +1,5 @@
 """The keys that act on one member, in a real terminal. The monitor writes meanwhile, and reads each server's `srvr`."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -3,8 +3,6 @@
 tests/embedded/test_parity.py runs the same cases on the embedded cluster.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.parity import CASES, DAEMON, REMAINS, ParityCase

@@ -1,7 +1,5 @@
 """The guide for platform drains: the fixes that `check` prints must let the PDB alone protect the quorum."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -1,7 +1,5 @@
 """`zktui maintain --exec --until rebooted` on real nodes, judged by the quorum monitor, clients and the API server."""
 
-from __future__ import annotations
-
 import shlex
 import signal
 from pathlib import Path

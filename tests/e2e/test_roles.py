@@ -1,7 +1,5 @@
 """The roles in manifests/rbac.yaml allow their documented operations and no more. Only a real server enforces RBAC."""
 
-from __future__ import annotations
-
 import re
 
 from tests.e2e.scenario_cluster import RealCluster

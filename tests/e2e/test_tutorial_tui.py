@@ -4,8 +4,6 @@ All drains use zktui's wizard with `hold` set to "leave", because the tutorial's
 cordoned. kubectl is used only for the other steps: writing and reading /hello, and the final uncordon.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Generator

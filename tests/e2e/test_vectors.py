@@ -1,7 +1,5 @@
 """The recorded vectors match a fresh recording from a real server."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

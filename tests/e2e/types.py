@@ -7,8 +7,6 @@ zktui.demo.storage.schema.
 Exit codes: 0 success, or no difference; 1 differences or failure; 75 skipped because of a missing requirement.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

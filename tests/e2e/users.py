@@ -1,7 +1,5 @@
 """Users of the real cluster who have only the given roles."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from contextlib import contextmanager
 

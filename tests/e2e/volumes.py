@@ -4,8 +4,6 @@ Each volume is a host directory that all nodes share. Without node affinity it b
 affinity it behaves like a local disk, and an evicted member cannot move to another node.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

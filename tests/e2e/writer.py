@@ -4,8 +4,6 @@ It uses kazoo's default session timeout and failover. Each write creates its own
 be verified at the end through each member, after a sync.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import threading

@@ -3,8 +3,6 @@
 `python -m tests.e2e.zktui_image` fills the cache. With `--base`, it prints the stand-in for `make image BASE=`.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import ssl

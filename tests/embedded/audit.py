@@ -3,8 +3,6 @@
 The audit never queries zktui. It reads the journals from disk, and the Lease and nodes from the cluster's store.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time
@@ -79,7 +77,7 @@ class MemberPoller:
                     reply = (await reader.read()).decode()
                 finally:
                     writer.close()
-        except (OSError, TimeoutError, ApiError):
+        except OSError, TimeoutError, ApiError:
             return False
         if "Mode: leader" in reply:
             self.leader_uid = uid

@@ -1,7 +1,5 @@
 """Fixtures for the embedded cluster. They ignore ZKTUI_CLUSTER, because these tests apply to no other cluster."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Generator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Fault injection for an embedded cluster: API server faults, member process faults, and changes by other users."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

@@ -1,7 +1,5 @@
 """Helpers for the tests that apply their own manifest to a demo cluster with kubectl."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from contextlib import contextmanager
 from pathlib import Path

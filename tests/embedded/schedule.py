@@ -1,7 +1,5 @@
 """One random schedule: the runs that start, the faults injected meanwhile, and the checks at the end."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """An embedded cluster in this process, with two simulated operator machines whose clocks can be adjusted."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -1,7 +1,5 @@
 """Tests of `zktui demo --break`, observed through zktui itself. Each test leaves the ensemble healthy."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Generator
 from pathlib import Path

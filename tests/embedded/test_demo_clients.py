@@ -1,7 +1,5 @@
 """The demo's sample znodes and client pods, as kazoo and the servers see them."""
 
-from __future__ import annotations
-
 import json
 import re
 import urllib.request

@@ -1,7 +1,5 @@
 """Tests of context switching, plain text mode, the ZooKeeper login, and the web server."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import hashlib

@@ -1,7 +1,5 @@
 """Tests that commands in a pod cannot affect the user's other processes, both with namespaces and with emulation."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections.abc import AsyncGenerator

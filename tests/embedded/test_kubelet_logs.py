@@ -1,7 +1,5 @@
 """Tests of `incident` and `logs` against real servers that are crash-looping or whose logs are rotated or removed."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -4,8 +4,6 @@ Commands and their flags come from the real parser. Add a new command to `READ_C
 `WRITE_CASES` (write_cases.py). test_targets.py walks the `WRITE_CASES` too.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Generator
 

@@ -1,7 +1,5 @@
 """A kubectl test of an ensemble of three Deployments, each with a PVC, and an observer owned by a custom set."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Generator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests that `kubectl drain` and `zktui maintain` meet the expectations of tests/e2e on the embedded cluster."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Generator, Mapping
 

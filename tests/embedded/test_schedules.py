@@ -4,8 +4,6 @@ audit.py checks each schedule from outside. `SCHEDULES=100 pytest …` explores 
 `ZKTUI_SEED=17 pytest …` replays one seed, with the same faults in the same order but not at exactly the same times.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

@@ -4,8 +4,6 @@ The commands are the `WRITE_CASES`, which must cover the whole parser. Their tar
 namespace is staging and has an ensemble of the same name.
 """
 
-from __future__ import annotations
-
 import shlex
 import shutil
 from collections.abc import Generator, Sequence

@@ -1,7 +1,5 @@
 """A test of an ensemble whose servers and clients authenticate with TLS certificates and SASL passwords."""
 
-from __future__ import annotations
-
 import json
 import socket
 import ssl
@@ -80,7 +78,7 @@ def read_mode(address: str, context: ssl.SSLContext) -> str:
             secured.sendall(b"srvr")
             while chunk := secured.recv(4096):
                 reply += chunk
-    except (ConnectionError, TimeoutError):
+    except ConnectionError, TimeoutError:
         return ""
     return next((line[6:] for line in reply.decode().splitlines() if line.startswith("Mode: ")), "")
 

@@ -3,8 +3,6 @@
 The tests check the output. They use the tutorial's manifest and order, and each continues from the previous one.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

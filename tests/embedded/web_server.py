@@ -1,7 +1,5 @@
 """Runs `zktui serve` on a demo cluster."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A demo cluster in this process, observed independently of zktui through its API server's hooks and through kazoo."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

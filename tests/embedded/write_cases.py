@@ -1,7 +1,5 @@
 """Every command that changes something, the state that it needs, and a check that it wrote nothing."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable, Generator, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext

@@ -1,7 +1,5 @@
 """`python -m tests.golden.record`: run this version on the demo cluster, and save what it stores in stored/VERSION."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

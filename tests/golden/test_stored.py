@@ -91,7 +91,7 @@ def restrict(actual, stored):
     if isinstance(actual, dict) and isinstance(stored, dict):
         return {key: restrict(value, stored[key]) for key, value in actual.items() if key in stored}
     if isinstance(actual, list) and isinstance(stored, list) and len(actual) == len(stored):
-        return list(map(restrict, actual, stored))
+        return list(map(restrict, actual, stored, strict=True))
     return actual
 
 

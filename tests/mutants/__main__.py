@@ -1,7 +1,5 @@
 """`make mutants`: try a seeded sample of mutants on a copy of the tree, and list those that no test catches."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import random

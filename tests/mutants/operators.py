@@ -1,7 +1,5 @@
 """The changes that make a mutant: a selection of Cosmic Ray's operators, and those that it lacks."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

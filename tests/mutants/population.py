@@ -1,7 +1,5 @@
 """Lists the mutants of the source files in the scope, except those that only change the text of a message."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """The pytest plugin that tries mutants. It collects the tests once, and forks a process for each mutant."""
 
-from __future__ import annotations
-
 import enum
 import gc
 import hashlib
@@ -21,14 +19,13 @@ from importlib import import_module
 from multiprocessing.connection import Connection, wait
 from pathlib import Path
 from types import CodeType, FunctionType
-from typing import Any, TypeVar
+from typing import Any
 
 import coverage
 import pytest
 
 from tests.mutants.population import Function, Mutant
 
-Job = TypeVar("Job")
 Send = Callable[[Any], None]
 MEMORY_LIMIT = 3 * 2**30
 MIN_TEST_TIMEOUT = 5.0
@@ -52,7 +49,7 @@ class Result:
     """The test that caught the mutant."""
 
 
-def fork_each(jobs: Iterable[Job], work: Callable[[Job, Send], None]) -> Iterator[tuple[Job, Any]]:
+def fork_each[Job](jobs: Iterable[Job], work: Callable[[Job, Send], None]) -> Iterator[tuple[Job, Any]]:
     """Do each job in a new process, one for each core at a time, and yield the last message that it sent."""
     context, waiting = multiprocessing.get_context("fork"), deque(jobs)
     running: dict[Connection, tuple[Job, Any, tempfile.TemporaryDirectory[str]]] = {}

@@ -1,7 +1,5 @@
 """The code that decides on a change or on a warning about health, and the unit tests that may catch a change to it."""
 
-from __future__ import annotations
-
 WHOLE_MODULE = ""
 
 GROUPS: dict[str, dict[str, str]] = {

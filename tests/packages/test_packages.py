@@ -1,7 +1,5 @@
 """`make try-dist`: the files in dist/, installed outside the checkout and used on the demo cluster."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import shutil

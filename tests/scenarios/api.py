@@ -1,7 +1,5 @@
 """A raw client of the API server, for setting up scenarios and for checking the exact text of errors."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Generator, Mapping
 from dataclasses import dataclass

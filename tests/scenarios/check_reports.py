@@ -1,7 +1,5 @@
 """Runs one chapter of `zktui check`, and reads its report."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.scenarios.cluster import ScenarioCluster

@@ -1,7 +1,5 @@
 """Cleanup that also runs when the test process is killed, which skips `finally` blocks and fixture teardown."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The cluster that scenarios run against: the embedded one, in its own process and reached over real HTTP."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -15,14 +13,12 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.e2e import gobuild
 from tests.scenarios import fork_server
 from tests.scenarios.cleanup import CleanupGuard
-
-T = TypeVar("T")
 
 CLUSTER_KIND = os.environ.get("ZKTUI_CLUSTER", "embedded")
 """The cluster that the scenarios run against: embedded, real or kwok."""
@@ -48,7 +44,7 @@ class CommandResult:
         return [json.loads(line) for line in self.out.splitlines()]
 
 
-def wait_for(
+def wait_for[T](
     description: str, probe: Callable[[], T | None], deadline: float = CLUSTER_DEADLINE, interval: float = 0.2
 ) -> T:
     """Poll `probe` and return its first truthy value. Fail with the description after `deadline` seconds."""

@@ -5,8 +5,6 @@ The default is the embedded cluster. `ZKTUI_CLUSTER=real` uses real Kubernetes n
 real control plane with simulated nodes, for the scenarios that need nothing to run in a pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Generator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Runs `zktui deploy` in an empty namespace."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Generator
 

@@ -1,7 +1,5 @@
 """Helpers that deploy and maintain the ensembles of shapes.py, one at a time on four nodes, each in its namespace."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager

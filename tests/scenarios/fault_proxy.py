@@ -1,7 +1,5 @@
 """A proxy between a program and the API server that injects faults into chosen requests and responses."""
 
-from __future__ import annotations
-
 import json
 import math
 import re
@@ -260,7 +258,7 @@ class _ProxyConnection:
         self.upstream.settimeout(0)
         try:
             data = self.upstream.recv(CHUNK_SIZE)
-        except (BlockingIOError, ssl.SSLWantReadError):
+        except BlockingIOError, ssl.SSLWantReadError:
             return True  # a TLS record without data, such as a session ticket
         finally:
             self.upstream.settimeout(None)

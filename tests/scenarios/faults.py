@@ -1,7 +1,5 @@
 """Revoke permissions and freeze servers, on either the embedded or the real cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
@@ -185,7 +183,7 @@ def find_server_pid(pod: dict[str, Any]) -> int:
         try:
             if container in (proc_dir / "cgroup").read_text() and (proc_dir / "comm").read_text().strip() == "java":
                 return int(proc_dir.name)
-        except (FileNotFoundError, ProcessLookupError):  # the process has just exited
+        except FileNotFoundError, ProcessLookupError:  # the process has just exited
             continue
     raise AssertionError(f"no server process of {pod['metadata']['name']} was found on this machine")
 

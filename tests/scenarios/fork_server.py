@@ -4,8 +4,6 @@ A server process keeps the modules loaded and forks for each command. The child 
 command line, environment, output and exit code. Commands that get signals or keys are started normally.
 """
 
-from __future__ import annotations
-
 import atexit
 import multiprocessing
 import os

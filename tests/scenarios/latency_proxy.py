@@ -1,7 +1,5 @@
 """A proxy on loopback that adds latency and a bandwidth limit in both directions to and from the API server."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

@@ -1,7 +1,5 @@
 """What the scenarios of --exec and --until share: a node to work on, as the API server shows it, and a terminal."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

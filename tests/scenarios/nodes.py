@@ -1,7 +1,5 @@
 """Finds the nodes with and without members, and changes nodes for the length of a block."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """Starts and kills commands in the background, and reads the Lease and the journal that a run leaves."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

@@ -5,8 +5,6 @@ runs, in the form that the embedded cluster reads (zktui/demo/kubelet/zk_custom_
 image, which gets the same configuration.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any

@@ -3,8 +3,6 @@
 A sleeper is Ready while its file /flags/ready exists, so a scenario controls which pods are healthy.
 """
 
-from __future__ import annotations
-
 import uuid
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Ensembles of any size whose members may share a node, for scenarios that restart members."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Run the real program in a real terminal through tmux, send it keys and read its screen."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

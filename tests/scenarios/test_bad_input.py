@@ -1,7 +1,5 @@
 """Bad input gets a one-line error with advice and the right exit code, and never a traceback."""
 
-from __future__ import annotations
-
 import socket
 import sys
 from collections.abc import Mapping

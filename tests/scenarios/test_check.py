@@ -1,7 +1,5 @@
 """`zktui check` passes on a healthy ensemble, and each deliberate misconfiguration fails only its own checks."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Generator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The checks pane, driven by keys in a real terminal against a running cluster."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

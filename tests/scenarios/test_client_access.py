@@ -1,7 +1,5 @@
 """Faults that cut off clients while a real server keeps serving."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys

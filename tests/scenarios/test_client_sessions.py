@@ -1,7 +1,5 @@
 """What plans, runs and rollouts say about real client sessions."""
 
-from __future__ import annotations
-
 import socket
 import struct
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """An ensemble whose maxClientCnxns leaves zktui one connection, verified by restart counts and server logs."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """With `--context`, every command that zktui prints or writes targets that cluster, whatever the shell's context."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Generator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """When a server's process exits, the kubelet restarts it in the same pod and it rejoins the ensemble."""
 
-from __future__ import annotations
-
 import uuid
 
 import pytest

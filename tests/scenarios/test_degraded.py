@@ -1,7 +1,5 @@
 """Missing permissions, unresponsive members and a small terminal are reported clearly, and change nothing."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The objects that the manifest creates, and the effects of reapplying it and of deleting the StatefulSet."""
 
-from __future__ import annotations
-
 import re
 import uuid
 

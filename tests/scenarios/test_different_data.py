@@ -1,7 +1,5 @@
 """A member that comes back without its older transaction log, judged by each server's own `srvr`."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,7 +1,5 @@
 """Ensembles are recognized by what their StatefulSets run, in any namespace, whatever their names and labels."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Generator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Drain and uncordon a member's node, both headless and by keys in a terminal."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -3,8 +3,6 @@
 No problem that the user or the machine causes may be reported as a crash of zktui.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

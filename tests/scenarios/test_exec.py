@@ -1,7 +1,5 @@
 """Commands in a member's container, run with kubectl and with the official Python client."""
 
-from __future__ import annotations
-
 import re
 import uuid
 

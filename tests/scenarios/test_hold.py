@@ -1,7 +1,5 @@
 """Interference with a run: a hold ends even if the quorum is lost, and a maintenance waits for a rollout."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

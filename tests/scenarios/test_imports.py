@@ -1,7 +1,5 @@
 """Each command imports only what it needs, because imports can take half of a short command's time."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.scenarios.cluster import ScenarioCluster

@@ -1,7 +1,5 @@
 """The outage that `incident` reports after the leader fails, judged by a client's own clock."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """The tutorial's maintenance chapter run with kubectl, and what zktui reports at each step."""
 
-from __future__ import annotations
-
 import uuid
 from typing import Any
 

@@ -1,7 +1,5 @@
 """High latency to the API server or to one member must not be mistaken for an outage."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A deleted member's pod lingers, and `zktui deploy` upgrades the released manifest to one that does."""
 
-from __future__ import annotations
-
 import json
 import time
 from pathlib import Path

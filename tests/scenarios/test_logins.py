@@ -1,7 +1,5 @@
 """Credentials that expire during a maintenance, alone and together with other faults of the API connection."""
 
-from __future__ import annotations
-
 import json
 import math
 import random

@@ -1,7 +1,5 @@
 """Read a member's log, and follow it while its pod is deleted and replaced."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

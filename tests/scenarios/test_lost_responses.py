@@ -1,7 +1,5 @@
 """When a response of the API server is lost, zktui reads the outcome and does not send the change again."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Rollouts beside a small operator, and the commands that a rollout suggests, run as they were printed."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

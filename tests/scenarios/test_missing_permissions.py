@@ -1,7 +1,5 @@
 """A forbidden read is reported with the missing permission, and never as empty, finished or healthy."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.scenarios.faults import FaultInjector

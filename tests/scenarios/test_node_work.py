@@ -1,7 +1,5 @@
 """`zktui maintain --exec` and `--until`, judged by the API server and by files that the command writes."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

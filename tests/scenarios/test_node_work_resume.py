@@ -1,7 +1,5 @@
 """zktui dies while its --exec command runs, and the run is then resumed or aborted."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

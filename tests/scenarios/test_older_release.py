@@ -1,7 +1,5 @@
 """Earlier releases, run on the Leases and journals that this version leaves, and the reverse."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from collections.abc import Callable

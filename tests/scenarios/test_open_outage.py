@@ -1,7 +1,5 @@
 """An outage that outlasts the run is reported up to the last poll, and marked as open."""
 
-from __future__ import annotations
-
 import time
 
 from tests.deadline import CLUSTER_DEADLINE

@@ -1,7 +1,5 @@
 """Real servers with the settings of other images: no mntr, another port for the AdminServer, and local sessions."""
 
-from __future__ import annotations
-
 import socket
 import struct
 import sys

@@ -1,11 +1,9 @@
 """Edge cases of how a PDB allows or denies evictions, tested with single evictions of sleeper pods."""
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from collections.abc import Awaitable, Callable, Generator
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -18,7 +16,6 @@ from zktui.core.kube.objects import DisruptionBudget, PodKey
 
 pytestmark = [pytest.mark.kwok, pytest.mark.real]
 
-T = TypeVar("T")
 UNKNOWN_UID = "00000000-0000-4000-8000-000000000000"
 
 
@@ -41,7 +38,7 @@ def sleepers(shared_sleepers: SleeperPods) -> Generator[SleeperPods]:
     shared_sleepers.set_all_ready()
 
 
-def call_client(cluster: ScenarioCluster, request: Callable[[ClusterConnection], Awaitable[T]]) -> T:
+def call_client[T](cluster: ScenarioCluster, request: Callable[[ClusterConnection], Awaitable[T]]) -> T:
     """Send a request through zktui's own client, which must be able to decode the server's response."""
     connection = connect(str(cluster.kubeconfig))
 

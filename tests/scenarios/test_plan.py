@@ -1,7 +1,5 @@
 """Maintenance plans: node selection, predicted cost, required acknowledgments, and the annotations of a cordon."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

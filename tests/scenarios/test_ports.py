@@ -1,7 +1,5 @@
 """Reach a member's ports through the API server's port-forward, with zktui and with kubectl."""
 
-from __future__ import annotations
-
 import re
 import socket
 import subprocess
@@ -91,7 +89,7 @@ def test_closed_port_gives_error_or_empty_stream(cluster: ScenarioCluster, conne
     try:
         with connection.dialer.dial(PodKey("default", member["pod"], member["uid"]), 2999, 10.0) as sock:
             reply = send_four_letter_word(sock, b"ruok")
-    except (DialError, ConnectionError):
+    except DialError, ConnectionError:
         return
     assert reply == b""
 

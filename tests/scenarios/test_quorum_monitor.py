@@ -1,7 +1,5 @@
 """The independent quorum monitor must detect real disruptions, or its measurements would be meaningless."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.e2e.drain_methods import DrainHarness

@@ -1,7 +1,5 @@
 """Elections that repeat and log messages that keep coming, on real servers, in the UI, `--plain` and `status`."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

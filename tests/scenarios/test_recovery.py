@@ -1,7 +1,5 @@
 """An eviction that no member could recover from is rejected, and a member that does not rejoin is diagnosed."""
 
-from __future__ import annotations
-
 import base64
 from dataclasses import replace
 from pathlib import Path

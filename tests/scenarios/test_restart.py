@@ -1,7 +1,5 @@
 """`zktui restart` on real servers. Each member's `srvr` is the witness."""
 
-from __future__ import annotations
-
 import shlex
 import signal
 import subprocess

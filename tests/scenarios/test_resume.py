@@ -1,7 +1,5 @@
 """zktui is killed during a drain or a hold, and the unfinished run is then found and completed."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

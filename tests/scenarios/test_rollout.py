@@ -1,7 +1,5 @@
 """Changes to the StatefulSet's template: a rolling update, its rollback, and an update whose probes fail."""
 
-from __future__ import annotations
-
 import json
 import uuid
 from collections.abc import Generator

@@ -1,7 +1,5 @@
 """What a run without a terminal prints and leaves when it is stopped, and what others are told about it."""
 
-from __future__ import annotations
-
 import shlex
 import signal
 import subprocess

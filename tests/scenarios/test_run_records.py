@@ -1,7 +1,5 @@
 """Compare a run's report and Events with what kubectl, the members and an independent monitor observe."""
 
-from __future__ import annotations
-
 import json
 import time
 import uuid

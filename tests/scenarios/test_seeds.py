@@ -1,7 +1,5 @@
 """zktui finishes the drains of some generated clusters. `python -m tests.seeds SEED --show` describes a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from contextlib import closing
 from pathlib import Path

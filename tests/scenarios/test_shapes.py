@@ -1,7 +1,5 @@
 """Maintenance of every common ensemble shape, verified independently by each member's `srvr`."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Rollouts and drills beside a frozen, a standalone or an unschedulable member."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The shell in a member's container, in a real terminal. A script stands in for kubectl, and runs the shell locally."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

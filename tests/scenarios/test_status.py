@@ -1,7 +1,5 @@
 """Compare `zktui status` with the actual state of the cluster."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """One user's zktui is killed with SIGKILL, and a user on another machine takes the run over in the TUI."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A read-only command waits for a busy API server, whichever of its requests is throttled."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Run the tutorial's commands, chapter by chapter, and compare their output with zktui's checks."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

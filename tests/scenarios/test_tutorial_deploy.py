@@ -1,7 +1,5 @@
 """The tutorial's first chapter: create an ensemble with `zktui deploy` in its own namespace, and deploy it again."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Drills: a killed server rejoins, and a deleted and recreated StatefulSet keeps its data."""
 
-from __future__ import annotations
-
 import shlex
 import signal
 import subprocess

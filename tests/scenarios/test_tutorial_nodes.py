@@ -1,7 +1,5 @@
 """The tutorial's "Tolerating Node Failure" and "Surviving Maintenance", as zktui checks them."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

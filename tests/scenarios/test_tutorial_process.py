@@ -1,7 +1,5 @@
 """The tutorial's chapter on managing the process: resources, rolling updates, their history, and pausing them."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -1,7 +1,5 @@
 """The tutorial's sanity test: write through one member, read through the others, and leave nothing behind."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """ZooKeeper servers that have no StatefulSet and do not reveal their voters are evicted only one at a time."""
 
-from __future__ import annotations
-
 import copy
 import threading
 from collections.abc import Generator

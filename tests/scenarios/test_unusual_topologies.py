@@ -1,7 +1,5 @@
 """Ensembles that are easy to misjudge: bound to the pod IP, in two namespaces, crowded, split, or standalone."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

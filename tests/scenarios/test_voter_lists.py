@@ -1,7 +1,5 @@
 """Ensembles whose members list different or missing voters. A removal must be safe under every voter list."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

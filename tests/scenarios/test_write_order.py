@@ -1,7 +1,5 @@
 """Each write to the API server follows a recorded intent and fresh reads, and copes with concurrent changes."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -1,7 +1,5 @@
 """The znode browser, driven by keys against real ZooKeeper servers: null and empty data, editing and undo."""
 
-from __future__ import annotations
-
 import sys
 import uuid
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads, waits and cleanup that most scenarios share, mainly on the ensemble's health as zktui reports it."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Read and write znodes through chosen members, over the API server's port-forward."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Generator
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 Each seed gets a new demo cluster. With ZKTUI_CLUSTER=real, the seeds take turns on one real cluster.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """What one tool's drain of a seed did, and whether it did harm. Does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 

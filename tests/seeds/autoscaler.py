@@ -1,7 +1,5 @@
 """A stand-in for an autoscaler. It adds a node only for an unschedulable pod that a new node could take."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Repeats a step in a thread while a block runs."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Generator
 from concurrent.futures import ThreadPoolExecutor

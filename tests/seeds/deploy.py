@@ -1,7 +1,5 @@
 """Sets a seed up on empty nodes, with the same placement and the same leader every time."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import secrets

@@ -1,7 +1,5 @@
 """Drains a seed's nodes with zktui or with kubectl, under the same conditions."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import subprocess

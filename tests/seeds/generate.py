@@ -3,8 +3,6 @@
 A change to the choices or to their order gives every seed another cluster, including those that are kept as tests.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from enum import Enum, auto

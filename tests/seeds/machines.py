@@ -1,7 +1,5 @@
 """The machines behind a seed's nodes, which join, reboot and are deleted as a cloud provider's do."""
 
-from __future__ import annotations
-
 import tempfile
 from abc import ABC, abstractmethod
 from collections import deque

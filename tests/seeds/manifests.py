@@ -1,7 +1,5 @@
 """The Kubernetes objects of a seed. `node_memory` is a node's allocatable memory in bytes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.e2e.busy_cluster import IDLE, make_budget, make_workload

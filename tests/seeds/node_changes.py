@@ -1,7 +1,5 @@
 """Gives a seed's nodes their labels, makes the changes that come after the pods, and undoes them."""
 
-from __future__ import annotations
-
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.nodes import ZONE_LABEL
 from tests.seeds.machines import NODES_PATH

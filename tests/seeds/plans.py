@@ -1,7 +1,5 @@
 """Reads what a plan of `zktui maintain --plan -o json` offers and promises. Does no I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass

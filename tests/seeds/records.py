@@ -1,7 +1,5 @@
 """Turns the JSON output of `zktui maintain` into lines for people. Does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any

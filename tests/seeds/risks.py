@@ -1,7 +1,5 @@
 """Tells whether a run stopped for the very risk that a code acknowledges. Does no I/O."""
 
-from __future__ import annotations
-
 from tests.seeds.attempt import Attempt
 from zktui.util.errors import EXIT_BLOCKED, EXIT_OK
 

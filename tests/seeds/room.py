@@ -1,7 +1,5 @@
 """Makes room appear or vanish at one moment of a run."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Runs one seed: reviews it, drains it with zktui, and drains it with kubectl if the verdict needs that."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Generator

@@ -1,7 +1,5 @@
 """The description of a generated cluster and of its drain. Sizes are in percent of a node's allocatable memory."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

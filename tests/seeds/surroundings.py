@@ -1,7 +1,5 @@
 """Everything that acts on a seed's cluster during a drain, apart from Kubernetes and the tool that drains it."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

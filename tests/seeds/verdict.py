@@ -1,7 +1,5 @@
 """Judges the drains of a seed, and describes them. Does no I/O."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

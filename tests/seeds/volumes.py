@@ -1,7 +1,5 @@
 """A stand-in for a storage driver. It creates volumes on the real cluster, and binds local ones to their nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Watches the members' own `srvr` replies. Unlike the quorum monitor, it does not need every member to serve."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import threading

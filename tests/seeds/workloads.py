@@ -1,7 +1,5 @@
 """Chooses a seed's ensemble and other pods, and the node on which each starts. Does no I/O."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from random import Random

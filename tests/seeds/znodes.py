@@ -1,7 +1,5 @@
 """Writes znodes before and during a drain, and finds those that are missing afterwards."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import logging

@@ -1,7 +1,5 @@
 """Snapshots of the wording of every check, and of the checks pane with long names."""
 
-from __future__ import annotations
-
 import copy
 
 import pytest

@@ -1,7 +1,5 @@
 """Text snapshots of the main screen and its dialogs, with the names that GKE and EKS give to nodes and contexts."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.real_names import REAL_NAMES

@@ -1,7 +1,5 @@
 """The wording of drills, rollouts and deploys, as the command line prints it and as the screen shows it at 80x23."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Text snapshots of each state of a run, with the names of GKE and EKS clusters."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import pytest

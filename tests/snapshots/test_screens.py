@@ -3,8 +3,6 @@
 The snapshots are text rather than images, so a Textual release that only draws differently does not change them.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import cast
 

@@ -1,7 +1,5 @@
 """The wording of znode changes, as the command line prints it and as the browser shows it at 80x23."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.real_names import ENSEMBLE, GKE

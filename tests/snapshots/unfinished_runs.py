@@ -1,7 +1,5 @@
 """An interrupted and an aborted run, on a cluster with real names."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tests.real_names import ENSEMBLE, GKE

@@ -1,7 +1,5 @@
 """Starts the demo in a terminal, and drives it by keys."""
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -3,8 +3,6 @@
 The page must show the ensemble, accept keys and contact no other host.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import itertools

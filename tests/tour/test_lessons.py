@@ -1,7 +1,5 @@
 """Tests that run every lesson with the keys that it names, in an 80x23 terminal against real servers."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

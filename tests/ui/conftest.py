@@ -1,7 +1,5 @@
 """Fixtures for UI tests: virtual time, a fake ensemble and a session on it."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Generator

@@ -1,9 +1,7 @@
 """Fake Kubernetes and ZooKeeper clients that reply from the store of a `FakeWorld`, stamped with the current time."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -39,8 +37,6 @@ from zktui.core.zookeeper.types import (
 
 if TYPE_CHECKING:
     from tests.ui.fakes import FakeWorld
-
-T = TypeVar("T")
 
 
 class FakeMembers:
@@ -208,10 +204,10 @@ class FakeCluster:
     ) -> Reply[bool]:
         return self._succeed(True)
 
-    def _succeed(self, value: T) -> Success[T]:
+    def _succeed[T](self, value: T) -> Success[T]:
         return Success(value, self._world.clock.now())
 
-    def _succeed_or_404(self, value: T | None, name: str) -> Success[T] | Rejection:
+    def _succeed_or_404[T](self, value: T | None, name: str) -> Success[T] | Rejection:
         if value is None:
             return Rejection(404, "NotFound", f"{name} not found", self._world.clock.now())
         return self._succeed(value)

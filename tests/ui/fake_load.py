@@ -1,7 +1,5 @@
 """Servers for a `FakeWorld` whose counters grow at the rates that a test sets."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 

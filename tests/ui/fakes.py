@@ -1,7 +1,5 @@
 """Fakes for a session without a cluster: a real `Store` that the test feeds, a manual clock and in-memory clients."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Helpers that inspect a running app and wait for a condition instead of a fixed time."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """A single-pane app and helpers for tests of one pane or widget."""
 
-from __future__ import annotations
-
 from typing import cast
 
 from textual.app import ComposeResult

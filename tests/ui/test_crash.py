@@ -1,7 +1,5 @@
 """Tests that a crash of the interactive app prints one line instead of a traceback, and does not abandon a run."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests that the first screen loads only what it shows, and that closed screens release their memory."""
 
-from __future__ import annotations
-
 import gc
 import subprocess
 import sys

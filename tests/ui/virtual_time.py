@@ -8,8 +8,6 @@ Idle time is skipped, unless a thread, child process or socket may deliver somet
 pause does not wait for those, so a test must wait for their result with `wait_until`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import selectors

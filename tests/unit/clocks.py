@@ -1,7 +1,5 @@
 """Clocks for unit tests: a fake one, and real ones for tests that wait on sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

@@ -1,7 +1,5 @@
 """Fixtures for all unit tests."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

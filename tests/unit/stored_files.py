@@ -1,7 +1,5 @@
 """The locations of the journals, exports and backups that earlier releases wrote."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 RELEASED_DIR = Path(__file__).parent / "znodes" / "released"

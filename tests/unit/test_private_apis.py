@@ -1,7 +1,5 @@
 """Tests that only one module uses a library's private API, and that the library's minor version is capped."""
 
-from __future__ import annotations
-
 import ast
 import importlib
 import importlib.metadata

@@ -1,7 +1,5 @@
 """Cases for ``pods/eviction``: every kind of reply, and the state after an accepted or rejected eviction."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.vectors.recorder import MERGE_PATCH, WRONG_UID, Case, Object, Recorder

@@ -1,7 +1,5 @@
 """Cases for requests that the API server proxies to a kubelet, such as missing logs and closed ports."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Cases for reads: single objects, paginated lists, lists at a resource version, expired versions, and tables."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

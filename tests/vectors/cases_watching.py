@@ -1,7 +1,5 @@
 """Cases for watches: events of each type, bookmarks, initial events, and tables."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Cases for writes and their rejection: permissions, validation, conflicts and warnings."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

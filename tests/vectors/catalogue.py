@@ -1,7 +1,5 @@
 """All cases, and the files that hold a real server's replies to them."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

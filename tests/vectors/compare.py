@@ -1,7 +1,5 @@
 """Compares a real server's recording of a case with another server's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, NamedTuple, cast
 

@@ -1,7 +1,5 @@
 """Replaces the values that vary between runs with constants of the same form, so that clients can still parse them."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """Sends a case's requests to one API server over HTTP, and records the normalized replies."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """The parser class, shared flags and argument types of all zktui commands."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence

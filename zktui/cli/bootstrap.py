@@ -3,8 +3,6 @@
 It connects the clients, starts the streams, and closes them again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import getpass
@@ -548,7 +546,7 @@ def build_holder_identity() -> str:
     """Return this process's Lease holder identity, as `user@host/pid`."""
     try:
         user = getpass.getuser()
-    except (KeyError, OSError):
+    except KeyError, OSError:
         user = str(os.getuid())
     return f"{user}@{socket.gethostname()}/{os.getpid()}"
 

@@ -1,7 +1,5 @@
 """Shell completion with argcomplete, plus completers for contexts, namespaces and chapters."""
 
-from __future__ import annotations
-
 import argparse
 import io
 import os
@@ -95,7 +93,7 @@ def _read_contexts(args: argparse.Namespace) -> Sequence[tuple[str, str]]:
     for path in filter(None, paths.split(os.pathsep)):
         try:
             contexts = read_kubeconfig(Path(path).expanduser()).contexts
-        except (OSError, RuntimeError, ZktuiError):
+        except OSError, RuntimeError, ZktuiError:
             continue
         pairs += [(name, context.namespace or "") for name, context in contexts.items()]
     return pairs

@@ -1,7 +1,5 @@
 """Implements `--debug-log`: opens the file, and records how the command started and ended."""
 
-from __future__ import annotations
-
 import argparse
 import errno
 from collections.abc import Callable, Sequence

@@ -3,8 +3,6 @@
 zktui connects to it as to any cluster, with a kubeconfig and HTTP. The user's own kubeconfig is never touched.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Lets a command's options precede its name, as in kubectl. argparse knows them only after it."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterator, Mapping, Sequence
 

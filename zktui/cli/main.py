@@ -1,7 +1,5 @@
 """The command-line entry point. It imports only what the chosen command needs."""
 
-from __future__ import annotations
-
 import argparse
 import codecs
 import os
@@ -60,7 +58,7 @@ def _main(argv: Sequence[str]) -> int:
     except KeyboardInterrupt:
         terminal.write_stderr("zktui: interrupted.\n")
         return EXIT_INTERRUPTED
-    except Exception as error:  # any other error is reported in one line
+    except Exception as error:  # noqa: BLE001  # any other error is reported in one line
         if isinstance(error, UnicodeEncodeError) and codecs.lookup(error.encoding) == codecs.lookup(_FS_ENCODING):
             reason = f"Cannot encode {error.object!r} in the locale's encoding, {_FS_ENCODING}."
             terminal.write_stderr(f"zktui: {reason} Set LC_ALL=C.UTF-8.\n")

@@ -1,7 +1,5 @@
 """Generates the manual page from the help of each command."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections.abc import Iterator

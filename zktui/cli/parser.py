@@ -1,7 +1,5 @@
 """Builds the top-level argument parser, with the global flags and the commands that an invocation needs."""
 
-from __future__ import annotations
-
 import argparse
 import re
 import sys

@@ -1,7 +1,5 @@
 """Lists and loads the commands. Each module in `cli/commands` is one command."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable, Sequence
 from importlib import import_module

@@ -4,8 +4,6 @@ A `width` of None asks for plain output, with neither. The colors are those of t
 so they suit whichever background the terminal has.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -3,8 +3,6 @@
 The secret is the first segment of every path. A cookie would also be sent to every other port of the same host.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import secrets

@@ -3,8 +3,6 @@
 They only ever disable changes. Where the intended contexts are in doubt, the answer is every context.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from difflib import get_close_matches

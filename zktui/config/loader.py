@@ -6,8 +6,6 @@ hide a guard also makes the contexts that it may cover read-only.
 To add a section, add a case to `_ConfigParser.parse` and a field to `UserConfig`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib
@@ -46,7 +44,7 @@ def _is_time_zone(value: object) -> bool:
 
     try:
         return value == "UTC" or (isinstance(value, str) and bool(ZoneInfo(value)))
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         return False
 
 

@@ -1,7 +1,5 @@
 """The settings of one zktui process, which are frozen once the flags, environment and file have been read."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable

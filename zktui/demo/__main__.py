@@ -1,7 +1,5 @@
 """`python -m zktui.demo --serve --write-kubeconfig FILE` runs the demo cluster alone, for kubectl and scripts."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import enum

@@ -3,8 +3,6 @@
 Keys are P-256 and are generated for each run.
 """
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import ssl

@@ -1,7 +1,5 @@
 """The whole demo cluster, which starts and stops all of its components."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib.resources
 import json

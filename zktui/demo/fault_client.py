@@ -3,8 +3,6 @@
 The TUI process imports this module, so it must not import the server or the libraries that the server needs.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import ssl

@@ -1,7 +1,5 @@
 """Fault injection for the demo cluster's nodes, members, clients and API server, and recovery from each fault."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import signal
@@ -159,7 +157,7 @@ class FaultManager:
             try:
                 async with asyncio.timeout(2):
                     reply = await four_letter.send_command(container.ip, container.client_port, "srvr")
-            except (OSError, TimeoutError):
+            except OSError, TimeoutError:
                 continue
             if four_letter.parse_mode(reply) == LEADER:
                 return pod

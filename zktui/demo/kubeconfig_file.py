@@ -1,7 +1,5 @@
 """The demo cluster's kubeconfig file. It is private, is removed with the cluster, and never replaces a real one."""
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 from typing import Any, cast

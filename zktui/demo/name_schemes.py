@@ -1,7 +1,5 @@
 """The names of the demo cluster's context, nodes and ensemble. `--names` selects those of a managed service."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 

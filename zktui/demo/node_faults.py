@@ -1,7 +1,5 @@
 """The machines behind the demo cluster's nodes, which can be stopped, started, rebooted and replaced."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass

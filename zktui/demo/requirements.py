@@ -3,8 +3,6 @@
 `make` uses this module before any dependency is installed, so it may import only the standard library.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """The state directory, which holds the members' volumes and is locked by one demo cluster at a time."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import shutil

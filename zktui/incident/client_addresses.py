@@ -1,7 +1,5 @@
 """Finds the clients' addresses in log messages, and the pods that had them."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Sequence

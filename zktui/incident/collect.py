@@ -1,7 +1,5 @@
 """Collects an ensemble's recent logs, Events and maintenance runs for the incident timeline."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Groups events into episodes, so that a problem is not linked to a loss of quorum at another time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

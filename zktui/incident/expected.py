@@ -1,7 +1,5 @@
 """Tells the events of a normal start, and those of a planned maintenance, from problems."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Finds the expiries that a leader logged after it had lost its quorum. It could not commit them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.incident.model import EventKind, IncidentEvent, RoleChange

@@ -1,7 +1,5 @@
 """What a timeline amounts to: its problems, elections and losses of quorum, and which of them belong together."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Converts the Kubernetes Events of the members' pods and nodes into incident events."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """Converts the exits that the members' pods report into incident events."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.core.cache.view import EnsembleView

@@ -3,8 +3,6 @@
 Repetitions of one message are combined into a single event for as long as they continue.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """Asks the members for what the known log messages may miss: the last election, and the errors of those that failed."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The first line of an incident's summary."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Recognizes the warnings that Kubernetes reports while a pod starts or stops normally, or a node starts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from zktui.core.diagnosis.exits import is_probe_kill

@@ -1,7 +1,5 @@
 """Reads one member's previous and current log for the incident timeline."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import aclosing, suppress

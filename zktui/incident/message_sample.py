@@ -1,7 +1,5 @@
 """Keeps a bounded sample of the log events that may show a recurring fault, however fast a server logs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import takewhile
 

@@ -1,7 +1,5 @@
 """The events of the incident timeline, and their sources."""
 
-from __future__ import annotations
-
 import enum
 from pathlib import Path
 from typing import NamedTuple

@@ -4,8 +4,6 @@ A follower also logs the loss of its leader when only its own connection broke. 
 leader stepped down, if an election followed, or if too few members were left for a quorum.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 from collections.abc import Iterable, Iterator, Sequence

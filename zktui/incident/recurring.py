@@ -1,7 +1,5 @@
 """Finds the faults of clients and the errors that keep coming, in a sample of each member's log."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple

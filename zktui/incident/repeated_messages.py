@@ -1,7 +1,5 @@
 """Finds the warnings and errors that the servers repeat, and that zktui has no name for."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ The line that announces a role does not say whether the server went on to serve,
 how long the server had waited. Other lines do.
 """
 
-from __future__ import annotations
-
 import re
 
 from zktui.incident.model import JOIN_KINDS, EventKind, RoleChange

@@ -1,7 +1,5 @@
 """Recognizes the warnings and errors of ZooKeeper 3.4 to 3.9 that say nothing about a problem."""
 
-from __future__ import annotations
-
 import re
 
 from zktui.core.logs.quote_selection import OUTAGE_MESSAGES

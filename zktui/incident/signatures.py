@@ -1,7 +1,5 @@
 """The messages of ZooKeeper 3.4 to 3.9, the JVM and the disk that zktui has a name for."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Sequence

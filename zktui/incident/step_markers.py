@@ -1,7 +1,5 @@
 """Turns the steps of a maintenance run into marker lines for the logs."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 

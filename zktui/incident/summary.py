@@ -1,7 +1,5 @@
 """The summary with which `zktui incident` and the incident screen open."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 

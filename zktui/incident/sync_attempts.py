@@ -1,7 +1,5 @@
 """Tells from the members' role changes whether a sync keeps them from serving."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import zip_longest
 from typing import NamedTuple

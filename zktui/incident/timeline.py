@@ -1,7 +1,5 @@
 """Sorts incident events into a timeline, and links each loss of a leader to what happened just before it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from zktui.incident.model import (

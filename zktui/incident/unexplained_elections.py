@@ -1,7 +1,5 @@
 """Finds in the logs the elections that no restart explains, by the rule of `core.health.elections`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """What an ensemble's configuration says about its quorum, as far as the timeline needs it."""
 
-from __future__ import annotations
-
 from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.types import Member, ServerMode, ServerRole
 

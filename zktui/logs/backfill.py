@@ -1,7 +1,5 @@
 """Inserts older log lines among the buffered ones, by time and without blocking the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 from bisect import bisect_right
 from collections import defaultdict, deque

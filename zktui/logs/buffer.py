@@ -1,7 +1,5 @@
 """Buffers the lines of a merged log, and tracks which of them pass the filter."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator, Sequence
 from heapq import merge
 from itertools import compress, filterfalse, takewhile

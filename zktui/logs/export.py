@@ -1,7 +1,5 @@
 """Formats log lines for a file or the clipboard, and saves them."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterable

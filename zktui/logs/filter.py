@@ -1,7 +1,5 @@
 """Filters the events of a merged log by member, level and text, optionally with context lines."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Reads the existing logs of several containers and merges them exactly, in bounded memory."""
 
-from __future__ import annotations
-
 import asyncio
 from bisect import bisect_left, bisect_right
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence

@@ -4,8 +4,6 @@ A marker's text starts with its level, so that filters treat it like a logged li
 lines may be missing, and passes every text and level filter.
 """
 
-from __future__ import annotations
-
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.logs.timestamps import format_log_stamp

@@ -1,7 +1,5 @@
 """Search queries for logs: plain words, or a regular expression with a time limit."""
 
-from __future__ import annotations
-
 import time
 
 from zktui.util.errors import UsageError
@@ -47,7 +45,7 @@ class RegexMatcher:
                 spent = (time.thread_time() - started_at - AVERAGE_LINE_BUDGET) * SAMPLE_INTERVAL
                 self._debt = max(0.0, self._debt + spent)
                 self.timed_out = self._debt > MAX_TIME_DEBT
-        except (TimeoutError, MemoryError):
+        except TimeoutError, MemoryError:
             self.timed_out = True
             return None
         return match.span() if match is not None else None

@@ -1,7 +1,5 @@
 """Searches the log lines that pass the filter incrementally, newest first, while more lines arrive."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 
 from zktui.core.logs.parser import expand_json

@@ -1,7 +1,5 @@
 """Sort keys that merge logs by the kubelets' timestamps, and keep each member's lines in their written order."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.logs.events import MAX_EVENT_LINES, YEAR_PREFIX, all_start_events, continues_trace, starts_event

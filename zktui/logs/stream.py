@@ -1,7 +1,5 @@
 """Follows the logs of an ensemble's pods, and delivers them merged, in batches. It does not depend on Textual."""
 
-from __future__ import annotations
-
 import asyncio
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Lets a second reader see the log lines that a first one follows."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
 from contextlib import aclosing
 from typing import cast

@@ -1,7 +1,5 @@
 """Parses the times that users type, and formats the timestamps of the kubelet's logs."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, timedelta
 
@@ -31,7 +29,7 @@ def parse_time(text: str, now: float) -> float:
         if (match := _TIME_OF_DAY_PATTERN.fullmatch(stripped)) is not None:
             return _resolve_time_of_day(match, local_now).timestamp()
         return _parse_datetime(stripped).timestamp()
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         raise ValueError(f"Invalid time {text!r}. Use a value such as {TIME_EXAMPLES}") from None
 
 
@@ -69,7 +67,7 @@ class StampFormatter:
         if minute != self._minute:
             try:
                 local = datetime.fromisoformat(f"{minute}:00+00:00").astimezone(self._zone)
-            except (ValueError, OverflowError):
+            except ValueError, OverflowError:
                 return ""
             self._minute = minute
             self._prefix = local.strftime("%Y-%m-%dT%H:%M:")

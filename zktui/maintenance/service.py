@@ -1,7 +1,5 @@
 """The service that reviews plans and starts runs. It is the only entry point that front ends need."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, closing

@@ -3,8 +3,6 @@
 The maintenance code takes longer to import than a healthy `status` takes to run, so it is loaded only when needed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Iterable, Mapping
@@ -75,7 +73,7 @@ def _may_have_open_run(lease: Lease) -> bool:
         return True
     try:
         return json.loads(lease.annotations[STATE_ANNOTATION])["status"] not in ("done", "aborted", "failed")
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         return False  # Without a holder or a record, only a cordon makes a run unfinished.
 
 

@@ -1,7 +1,5 @@
 """Reads how clients reach the members."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Coroutine, Hashable, Mapping

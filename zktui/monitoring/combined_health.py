@@ -1,7 +1,5 @@
 """Joins what the separate readers have found about each ensemble."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from zktui.core.cache.view import ClusterView

@@ -1,7 +1,5 @@
 """Measures one ensemble, and returns its problems, for a command that can wait a few seconds."""
 
-from __future__ import annotations
-
 import asyncio
 
 from zktui.core.diagnosis.diagnose import diagnose_all

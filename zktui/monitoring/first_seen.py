@@ -1,7 +1,5 @@
 """Records when each problem was first observed, so that the displayed start time stays stable."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Hashable
 

@@ -1,7 +1,5 @@
 """Decides when the members of one ensemble are tested for one symptom, and for how long the results hold."""
 
-from __future__ import annotations
-
 import asyncio
 import enum
 import math

@@ -1,7 +1,5 @@
 """Runs the tests of `check` that can explain a looking or slow member. SECURITY.md has their limits."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Sequence
 

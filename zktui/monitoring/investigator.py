@@ -3,8 +3,6 @@
 While no member is, this makes no request, and does not load the tests.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Keeps the diagnosis of all ensembles current, for the UI and --plain."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress

@@ -1,7 +1,5 @@
 """Looks up the members that fail, in all of a session's ensembles."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from zktui.core.cache.view import ClusterView

@@ -1,7 +1,5 @@
 """Measures a member's CPU, memory, heap and volumes for its details. SECURITY.md has the limits of the execs."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Coroutine

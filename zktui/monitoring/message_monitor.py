@@ -1,7 +1,5 @@
 """Watches the members' logs for the messages that keep coming, for the UI and --plain."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import AsyncGenerator, Coroutine, Sequence

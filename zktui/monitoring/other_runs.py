@@ -1,7 +1,5 @@
 """Follows the runs of other processes: those in progress in another terminal, and those left unfinished."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable
 

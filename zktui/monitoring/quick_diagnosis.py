@@ -1,7 +1,5 @@
 """Diagnoses all ensembles once, without a wait while they are healthy, for `status`."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

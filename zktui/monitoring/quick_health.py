@@ -1,7 +1,5 @@
 """The part of the ensembles' health that needs no wait while they are healthy, for `status`."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from contextlib import suppress

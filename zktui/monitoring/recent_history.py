@@ -3,8 +3,6 @@
 The code that scans logs is loaded only when a log is read, which a healthy ensemble under an old leader never needs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Coroutine, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Reads the members' recent logs for their elections and syncs."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import aclosing

@@ -1,7 +1,5 @@
 """Combines this process's run with the runs of other processes."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.diagnosis.facts import NO_ACTIVITY, Activity

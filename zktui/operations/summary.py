@@ -1,7 +1,5 @@
 """The preview and the result of an operation other than a maintenance, for the command line and the screen."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Looks for ensembles in the other namespaces, for a user whose own has none."""
 
-from __future__ import annotations
-
 import asyncio
 
 from zktui.core.discovery.workloads import detect_ensembles

@@ -4,8 +4,6 @@ It is synchronous and must be used from one event loop. Subscribers are woken by
 they are ready. Nothing is queued for them, so a slow subscriber costs nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager

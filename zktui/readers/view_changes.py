@@ -1,7 +1,5 @@
 """Records in the debug log what discovery finds, and each change of a source, a member, a quorum or a PDB."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.cache.view import ClusterView, EnsembleView

@@ -1,7 +1,5 @@
 """Waits until the store has enough data for a command, and says when a view is complete."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """A small app that offers the other contexts if the current one is unreachable at the start. It needs no session."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import ClassVar
 

@@ -3,8 +3,6 @@
 Every refusal is an `OSError`, whose `strerror` completes a message such as "Cannot read FILE: ".
 """
 
-from __future__ import annotations
-
 import errno
 import stat
 from collections.abc import Iterator

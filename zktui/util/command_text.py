@@ -3,8 +3,6 @@
 They are recognized by their look, because sentences also come as plain text from Leases and journals.
 """
 
-from __future__ import annotations
-
 _KUBECTL_VERBS = (
     "annotate|apply|auth|config|cordon|create|delete|describe|drain|edit|exec|get|label|logs|patch|rollout|scale|set"
     "|taint|uncordon"

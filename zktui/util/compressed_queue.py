@@ -1,7 +1,5 @@
 """A string queue that compresses its older entries, so that a log can be followed for hours."""
 
-from __future__ import annotations
-
 import marshal
 import zlib
 from collections.abc import Iterator, Sequence

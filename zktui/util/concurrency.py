@@ -4,8 +4,6 @@ The pool replaces asyncio's default executor, in which streams and calls delay e
 exit.
 """
 
-from __future__ import annotations
-
 import asyncio
 import queue
 import threading
@@ -13,9 +11,7 @@ import time
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import asynccontextmanager, suppress
 from functools import partial
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class DaemonThreadPool:
@@ -30,14 +26,14 @@ class DaemonThreadPool:
         self._idle = 0
         self._closed = False
 
-    async def run(self, func: Callable[[], T]) -> T:
+    async def run[T](self, func: Callable[[], T]) -> T:
         """Call `func` in a thread, and return its result or raise its exception. Raises RuntimeError after `close`.
 
         If the caller is cancelled, it stops waiting, but the call runs to completion.
         """
         return await self.submit(func)
 
-    def submit(self, func: Callable[[], T]) -> asyncio.Future[T]:
+    def submit[T](self, func: Callable[[], T]) -> asyncio.Future[T]:
         """Schedule `func` like `run`, and return a future without waiting."""
         loop = asyncio.get_running_loop()
         future: asyncio.Future[T] = loop.create_future()
@@ -86,7 +82,7 @@ async def run_in_daemon_thread(func: Callable[[], None], timeout: float) -> None
         future.cancel()
 
 
-def _call_and_resolve(loop: asyncio.AbstractEventLoop, future: asyncio.Future[T], func: Callable[[], T]) -> None:
+def _call_and_resolve[T](loop: asyncio.AbstractEventLoop, future: asyncio.Future[T], func: Callable[[], T]) -> None:
     try:
         resolve = partial(_set_result, future, func())
     except Exception as error:  # noqa: BLE001 - passed on to the awaiting caller
@@ -95,12 +91,12 @@ def _call_and_resolve(loop: asyncio.AbstractEventLoop, future: asyncio.Future[T]
         loop.call_soon_threadsafe(resolve)
 
 
-def _set_result(future: asyncio.Future[T], value: T) -> None:
+def _set_result[T](future: asyncio.Future[T], value: T) -> None:
     if not future.done():  # already done if the caller was cancelled
         future.set_result(value)
 
 
-def _set_exception(future: asyncio.Future[T], error: Exception) -> None:
+def _set_exception[T](future: asyncio.Future[T], error: Exception) -> None:
     if not future.done():
         future.set_exception(error)
 
@@ -138,7 +134,7 @@ async def cancel_leftover_tasks() -> AsyncGenerator[None]:
             await asyncio.wait(leftovers)
 
 
-async def await_despite_cancellation(future: asyncio.Future[T]) -> T:
+async def await_despite_cancellation[T](future: asyncio.Future[T]) -> T:
     """Wait until `future` is done, however often the caller is cancelled, and only then raise the cancellation."""
     cancelled: asyncio.CancelledError | None = None
     while not future.done():

@@ -4,8 +4,6 @@ A crash prints one line with the error and the path of its report, never a trace
 cluster, user or machine.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import platform

@@ -1,7 +1,5 @@
 """Writes the records of `util.debug_log` to a file, from a thread, so that a slow or full disk delays nothing."""
 
-from __future__ import annotations
-
 import logging
 import os
 import queue
@@ -59,7 +57,7 @@ class DebugFileHandler(logging.Handler):
         """Return one sanitized line. Redaction is only a second defense: records are built without secrets."""
         try:
             message = record.getMessage()
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             message = str(record.msg)
         message = sanitize(redact_secrets(message))[:MAX_MESSAGE_CHARS]
 

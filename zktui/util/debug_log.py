@@ -5,8 +5,6 @@ because such text can quote a credential plugin, a gateway's copy of a request, 
 an error's place in the source instead, which identifies its message.
 """
 
-from __future__ import annotations
-
 import errno
 import inspect
 import logging

@@ -4,8 +4,6 @@
 in a document is raw and may come from the cluster: each renderer escapes it. Names are given in full.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable
 

@@ -3,8 +3,6 @@
 An error's text states what happened, what was not changed, and what to do next.
 """
 
-from __future__ import annotations
-
 from typing import cast
 
 EXIT_OK = 0

@@ -1,14 +1,10 @@
 """A faster constructor for named tuples that are created by the million, such as those of znodes."""
 
-from __future__ import annotations
-
-from typing import Protocol, TypeVar
-
-T = TypeVar("T")
+from typing import Protocol
 
 
 class _TupleFactory(Protocol):
-    def __call__(self, cls: type[T], values: tuple[object, ...], /) -> T: ...
+    def __call__[T](self, cls: type[T], values: tuple[object, ...], /) -> T: ...
 
 
 make_tuple: _TupleFactory = vars(tuple)["__new__"]

@@ -1,7 +1,5 @@
 """Tunes the garbage collector and the allocator for a fast start and for long runs."""
 
-from __future__ import annotations
-
 import gc
 import sys
 from contextlib import suppress

@@ -1,20 +1,17 @@
 """FIFO queues with constant-time access by index."""
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, MutableSequence
 from contextlib import suppress
 from copy import copy
-from typing import Generic, Self, TypeVar
+from typing import Self
 
-T = TypeVar("T")
 COMPACTION_RATIO = 16
 """The storage is compacted once more than one in this many of its items have been dropped."""
 
 
-class IndexedQueue(Generic[T]):
+class IndexedQueue[T]:
     """A FIFO queue with access by index. Items can also be prepended."""
 
     def __init__(self, items: MutableSequence[T]) -> None:

@@ -1,7 +1,5 @@
 """Reads Java properties, the format of zoo.cfg, of java.security and of log4j's configuration."""
 
-from __future__ import annotations
-
 import re
 
 from zktui.util.partial_import import preload_submodules

@@ -4,8 +4,6 @@
 the lines that occur once in each, as in a patience diff, and `difflib` gets only short stretches between those.
 """
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_left
 from collections import Counter

@@ -1,7 +1,5 @@
 """Sorts names naturally, and in chunks, so that a large sort does not block other threads."""
 
-from __future__ import annotations
-
 import heapq
 import re
 import time

@@ -1,7 +1,5 @@
 """Import submodules of a package without running the package's `__init__.py`."""
 
-from __future__ import annotations
-
 import importlib
 import importlib.util
 import sys

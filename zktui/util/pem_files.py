@@ -1,7 +1,5 @@
 """Presents certificates and keys as files, because OpenSSL reads only files, and reads them without a limit."""
 
-from __future__ import annotations
-
 import os
 import ssl
 import tempfile

@@ -1,7 +1,5 @@
 """One line that shows that slow work is going on while the work itself prints nothing."""
 
-from __future__ import annotations
-
 import threading
 import time
 from typing import Self

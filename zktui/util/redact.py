@@ -1,7 +1,5 @@
 """Redacts credentials in text that is stored or shown. An error can quote its input, such as a header or a URL."""
 
-from __future__ import annotations
-
 import re
 
 from zktui.util.text import find_common_prefix

@@ -4,8 +4,6 @@ A name loses the words that most names of its group share, and keeps those that 
 that were dropped. A short form matches only one known name, so two names never look the same, at any two widths.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ This module does no I/O. It has no flow control, because moby/spdystream, the li
 runtimes, has none.
 """
 
-from __future__ import annotations
-
 import struct
 import zlib
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The clock of this machine."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

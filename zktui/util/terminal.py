@@ -3,8 +3,6 @@
 Symbols that the encoding lacks are replaced. ASCII and Latin-1 have no arrows, check marks or box-drawing characters.
 """
 
-from __future__ import annotations
-
 import codecs
 import io
 import os

@@ -1,7 +1,5 @@
 """Formats numbers, times and lists for display, and sanitizes untrusted text for a terminal."""
 
-from __future__ import annotations
-
 import time
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence

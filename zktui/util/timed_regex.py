@@ -3,26 +3,24 @@
 Some expressions need time that doubles with each character of the text, and Python's `re` cannot be interrupted.
 """
 
-from __future__ import annotations
-
-from typing import AnyStr, Protocol, TypeVar, cast
+from typing import Protocol, cast
 
 from zktui.util.errors import UsageError
-
-Text_contra = TypeVar("Text_contra", contravariant=True)
 
 
 class Match(Protocol):
     def span(self) -> tuple[int, int]: ...
 
 
-class TimedRegex(Protocol[Text_contra]):
-    def search(self, string: Text_contra, pos: int = 0, *, timeout: float) -> Match | None:
+class TimedRegex[Text](Protocol):
+    def search(self, string: Text, pos: int = 0, *, timeout: float) -> Match | None:
         """Return the first match at or after `pos`. Raises TimeoutError after `timeout` seconds."""
         ...
 
 
-def compile_regex(pattern: AnyStr, hint: str, *, ignore_case: bool, full_case: bool = False) -> TimedRegex[AnyStr]:
+def compile_regex[Text: (str, bytes)](
+    pattern: Text, hint: str, *, ignore_case: bool, full_case: bool = False
+) -> TimedRegex[Text]:
     """Compile `pattern` so that ^ and $ match at each line. Raises UsageError, with `hint`, if it is invalid.
 
     With `full_case`, ignoring case also equates one character with several, such as ß with SS.
@@ -39,4 +37,4 @@ def compile_regex(pattern: AnyStr, hint: str, *, ignore_case: bool, full_case: b
     except (regex.error, RecursionError, OverflowError, MemoryError, ValueError) as error:
         text = pattern.decode("utf-8", "replace") if isinstance(pattern, bytes) else pattern
         raise UsageError(f"{text!r} is not a valid regular expression: {error}.", hint) from None
-    return cast("TimedRegex[AnyStr]", compiled)
+    return cast("TimedRegex[Text]", compiled)

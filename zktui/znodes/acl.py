@@ -1,7 +1,5 @@
 """Parses, formats and compares ACLs. Entries use the zkCli.sh format, `scheme:id:perms`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from zktui.core.interfaces.znodes import AclEntry, ClientCredentials

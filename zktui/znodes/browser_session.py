@@ -1,11 +1,8 @@
 """Reads single znodes for the browser, and moves on to the next member when a session is lost."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Collection, Sequence
-from typing import TypeVar
 
 from zktui.core.interfaces import BrowserError, BrowserSession, Znode
 from zktui.core.interfaces.znodes import (
@@ -21,8 +18,6 @@ from zktui.core.zookeeper.types import Ensemble, ZnodeChildren
 from zktui.util.concurrency import DaemonThreadPool, run_in_daemon_thread
 from zktui.util.natsort import sort_naturally
 from zktui.znodes.acl import format_entry
-
-T = TypeVar("T")
 
 READ_TIMEOUT = 5.0
 """Seconds for a short reply. A long one gets more time, because 12 MB take a while over a slow connection."""
@@ -101,7 +96,7 @@ class FailoverSession:
         if self._client is not None:
             await run_in_daemon_thread(self._client.close, _CLOSE_TIMEOUT)
 
-    async def _run(self, read: Callable[[ZnodeClient], T]) -> T:
+    async def _run[T](self, read: Callable[[ZnodeClient], T]) -> T:
         try:
             return await self._threads.run(lambda: self._read_with_failover(read))
         except RuntimeError:
@@ -111,7 +106,7 @@ class FailoverSession:
         except UnicodeDecodeError:
             raise BrowserError("the reply contains a name that is not valid UTF-8") from None
 
-    def _read_with_failover(self, read: Callable[[ZnodeClient], T]) -> T:
+    def _read_with_failover[T](self, read: Callable[[ZnodeClient], T]) -> T:
         """Retry through other members, until none is reachable or one fails for the second time."""
         failed: set[str] = set()
         while True:
@@ -160,7 +155,7 @@ def _read_stat(client: ZnodeClient, path: str) -> Znode:
     return Znode(path, data=b"", stat=_unwrap(client.get_stats([path], timeout=READ_TIMEOUT)))
 
 
-def _unwrap(replies: Sequence[T | ZnodeError]) -> T:
+def _unwrap[T](replies: Sequence[T | ZnodeError]) -> T:
     reply = replies[0]
     if isinstance(reply, ZnodeError):
         raise reply

@@ -1,7 +1,5 @@
 """Errors of znode operations that do not come from a server."""
 
-from __future__ import annotations
-
 
 class ChangeRefusedError(Exception):
     """zktui refused a change before sending anything. The message gives the reason, and `hint` the next action."""

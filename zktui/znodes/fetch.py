@@ -5,10 +5,8 @@ values and child lists are then requested in batches sized by `dataLength` and `
 at a time. It is sized for `TARGET_REPLY_BYTES`, which leaves room for znodes that grow between the stat and the read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from zktui.core.interfaces.znodes import AclEntry, ZnodeAcl, ZnodeClient, ZnodeError, ZnodeErrorReason, ZnodeValue
 from zktui.core.zookeeper.types import Stat
@@ -21,7 +19,6 @@ MAX_BATCH_SIZE = 2_000
 ASSUMED_NAME_BYTES = 1_000
 """The size assumed for each child's name, which the stat does not report."""
 _REPLY_OVERHEAD = 100
-T = TypeVar("T")
 
 
 class ZnodeState(NamedTuple):
@@ -39,7 +36,7 @@ class ZnodeState(NamedTuple):
         return self._replace(read_error=ZnodeErrorReason.NO_AUTH.value)
 
 
-def batched(items: Iterable[T], get_size: Callable[[T], int], max_count: int = MAX_BATCH_SIZE) -> Iterator[list[T]]:
+def batched[T](items: Iterable[T], get_size: Callable[[T], int], max_count: int = MAX_BATCH_SIZE) -> Iterator[list[T]]:
     """Yield lists of at most `max_count` items and `TARGET_REPLY_BYTES`. A larger item is yielded alone."""
     batch: list[T] = []
     total = 0

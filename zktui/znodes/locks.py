@@ -1,7 +1,5 @@
 """Says who holds a lock and who waits for it, as far as the layout of Curator's or kazoo's recipe proves it."""
 
-from __future__ import annotations
-
 import enum
 import re
 from collections.abc import Awaitable, Callable, Sequence

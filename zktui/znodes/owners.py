@@ -1,7 +1,5 @@
 """Finds the owner of an ephemeral znode: its session, client and pod."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Sequence

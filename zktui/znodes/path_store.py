@@ -1,18 +1,14 @@
 """A disk-backed mapping from znode paths to objects, iterated in walk order."""
 
-from __future__ import annotations
-
 import pickle
 import sqlite3
 from collections.abc import Iterator
-from typing import Generic, Self, TypeVar
+from typing import Self
 
 from zktui.znodes.errors import StorageError
 
-T = TypeVar("T")
 
-
-class PathStore(Generic[T]):
+class PathStore[T]:
     """A path-keyed store that holds a million entries in a few megabytes of memory.
 
     It is a temporary SQLite database. A small one never leaves memory. A large one spills to a file that only its owner
@@ -74,7 +70,7 @@ def _to_key(path: str) -> bytes:
     return path.replace("/", "\0").encode("utf-8", "surrogatepass")
 
 
-def _load(value: bytes) -> T:  # pyright: ignore[reportInvalidTypeVarUse]
+def _load[T](value: bytes) -> T:  # pyright: ignore[reportInvalidTypeVarUse]
     return pickle.loads(value)  # noqa: S301  # only this process has written it
 
 

@@ -1,7 +1,5 @@
 """Validates, relativizes and orders znode paths."""
 
-from __future__ import annotations
-
 import re
 
 # From org.apache.zookeeper.common.PathUtils. Java sees characters above U+FFFF as surrogates, and rejects them too.

@@ -1,12 +1,9 @@
 """Rate limiting, progress and cancellation for bulk operations, and an asyncio adapter for their iterators."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import AsyncGenerator, Callable, Iterator
 from functools import partial
-from typing import TypeVar
 
 from zktui.util.concurrency import DaemonThreadPool
 
@@ -65,10 +62,9 @@ class Progress:
 
 MAX_STREAM_BATCH = 5_000
 BATCH_INTERVAL = 0.1
-T = TypeVar("T")
 
 
-async def stream_batches(
+async def stream_batches[T](
     threads: DaemonThreadPool, progress: Progress, make_iterator: Callable[[], Iterator[T]]
 ) -> AsyncGenerator[list[T]]:
     """Yield the iterator's items in batches, about every `BATCH_INTERVAL` seconds.
@@ -87,7 +83,7 @@ async def stream_batches(
         progress.stop.set()
 
 
-def _take_batch(iterator: Iterator[T], seconds: float) -> tuple[list[T], bool]:
+def _take_batch[T](iterator: Iterator[T], seconds: float) -> tuple[list[T], bool]:
     """Return the items produced within `seconds`, and whether the iterator is exhausted."""
     batch: list[T] = []
     deadline = time.monotonic() + seconds

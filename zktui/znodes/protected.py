@@ -4,8 +4,6 @@ A protected znode is recognized by the end of its path on the server. The user h
 change or delete it. The reserved subtree cannot be changed at all.
 """
 
-from __future__ import annotations
-
 from zktui.znodes.paths import is_within, to_absolute
 
 RESERVED_PATH = "/zookeeper"

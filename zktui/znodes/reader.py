@@ -1,10 +1,7 @@
 """Reads znodes through any serving member, and reconnects when pods are replaced. It does not use Textual."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TypeVar
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import BrowserConnector, BrowserError, BrowserSession, Znode
@@ -12,7 +9,6 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import ServerMode, ZnodeChildren
 from zktui.util.concurrency import spawn_task
 
-T = TypeVar("T")
 MAX_AUTO_LIST = 10_000
 """The number of children above which a znode is listed only on the user's request."""
 
@@ -68,7 +64,7 @@ class ZnodeReader:
         self._discard_session()
         await asyncio.gather(*self._closing, return_exceptions=True)
 
-    async def _read(self, read: Callable[[BrowserSession], Awaitable[T]]) -> T:
+    async def _read[T](self, read: Callable[[BrowserSession], Awaitable[T]]) -> T:
         try:
             return await self._read_with_reconnect(read)
         except BrowserError:
@@ -77,7 +73,7 @@ class ZnodeReader:
             self._report_error(error)
             raise BrowserError(f"internal error while reading ({type(error).__name__})") from error
 
-    async def _read_with_reconnect(self, read: Callable[[BrowserSession], Awaitable[T]]) -> T:
+    async def _read_with_reconnect[T](self, read: Callable[[BrowserSession], Awaitable[T]]) -> T:
         session = self._ensure_session()
         try:
             return await read(session)

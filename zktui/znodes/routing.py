@@ -1,7 +1,5 @@
 """Opens the browser's sessions through any member, a chosen member or an address, with the chosen credentials."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import NamedTuple

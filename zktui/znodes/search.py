@@ -1,12 +1,10 @@
 """Searches the znodes of a walk by name, value and kind, and sums up their sizes."""
 
-from __future__ import annotations
-
 import fnmatch
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import AnyStr, Generic, NamedTuple
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -24,21 +22,21 @@ _ALLOWANCE_PER_SEARCH = 100e-6
 _ALLOWANCE_PER_CHARACTER = 2e-6
 
 
-class SearchPattern(Generic[AnyStr]):
+class SearchPattern[Text: (str, bytes)]:
     """A regular expression that fails when it keeps taking too long. Raises `UsageError` if it is invalid."""
 
-    def __init__(self, pattern: AnyStr, *, ignore_case: bool = False) -> None:
+    def __init__(self, pattern: Text, *, ignore_case: bool = False) -> None:
         hint = "Use -F to search for plain text."
         self._regex = compile_regex(pattern, hint, ignore_case=ignore_case, full_case=isinstance(pattern, str))
         self._budget = SEARCH_BUDGET
 
-    def matches(self, text: AnyStr, path: str) -> bool:
+    def matches(self, text: Text, path: str) -> bool:
         """Return whether there is a match in `text`, which belongs to `path`. Raises `UsageError` on a timeout."""
         timeout = self._budget + _ALLOWANCE_PER_SEARCH + len(text) * _ALLOWANCE_PER_CHARACTER
         started = time.thread_time()
         try:
             match = self._regex.search(text, timeout=max(timeout, _ALLOWANCE_PER_SEARCH))
-        except (TimeoutError, MemoryError):
+        except TimeoutError, MemoryError:
             raise UsageError(
                 f"The search stopped at {path} because the pattern is too slow. The results are incomplete.",
                 "Simplify the pattern; nested repetition such as (a+)+ is the usual cause.",

@@ -1,7 +1,5 @@
 """Recognizes sequential znodes. A stat does not say how a znode was created, so only its name can tell."""
 
-from __future__ import annotations
-
 import re
 import string
 from collections.abc import Iterable

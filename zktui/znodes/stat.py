@@ -1,7 +1,5 @@
 """Derives a znode's kind and session from its stat. Servers report container and TTL znodes as persistent."""
 
-from __future__ import annotations
-
 import enum
 
 from zktui.core.zookeeper.types import Stat

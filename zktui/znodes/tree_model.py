@@ -4,8 +4,6 @@ A branch stores only its children's names, and no object per child, so a million
 A row is found by walking only the expanded branches above it.
 """
 
-from __future__ import annotations
-
 import enum
 from array import array
 from bisect import bisect_left

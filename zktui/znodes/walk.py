@@ -1,7 +1,5 @@
 """Walks a subtree in sorted order, parents first, with few round trips and little memory."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 

@@ -6,8 +6,6 @@ Every session reads ten times a second, and prints `reply NUMBER TIME` or `expir
 The time without a reply includes the time that a client takes to notice a dead connection.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -3,8 +3,6 @@
 `fleet.py` describes the output. The process exits when stdin is closed.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import sys

@@ -4,8 +4,6 @@ It has its own network namespace with its own kube-proxy, so ClusterIP Services 
 Like the nodes, it has no default route.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Generator
 from contextlib import contextmanager

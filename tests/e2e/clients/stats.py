@@ -1,7 +1,5 @@
 """Computes what one kind of client experienced from the events that its sessions printed. Does no I/O."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.e2e.writer import find_longest_gap

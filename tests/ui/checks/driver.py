@@ -1,7 +1,5 @@
 """Opens the checks pane, runs its checks and reads its rows."""
 
-from __future__ import annotations
-
 from textual.pilot import Pilot
 
 from tests.ui.checks import sample_reports

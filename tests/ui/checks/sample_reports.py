@@ -1,7 +1,5 @@
 """Sample check reports for an ensemble with several problems."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckReport, CheckResult, SkippedCheck

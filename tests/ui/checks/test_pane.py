@@ -1,7 +1,5 @@
 """Tests for the checks pane: running checks, the age of results, and the details of the selected check."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

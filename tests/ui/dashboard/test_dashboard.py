@@ -1,7 +1,5 @@
 """Tests for the load on the main screen, on a member's details and on the dashboard."""
 
-from __future__ import annotations
-
 import re
 from contextlib import asynccontextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """States of the main screen with real names, for snapshots and tests."""
 
-from __future__ import annotations
-
 import dataclasses
 from contextlib import asynccontextmanager
 

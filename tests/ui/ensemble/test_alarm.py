@@ -1,7 +1,5 @@
 """Tests for the alarm that rings the terminal bell when voters are lost unexpectedly during a run."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tests.ui.fakes import NOW, FakeWorld

@@ -1,7 +1,5 @@
 """Tests for the banner's health line and alerts: their message, start time and suggested key."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.ui.fakes import FOLLOWER, LEADER, UNREACHABLE, FakeWorld, add_ensemble, make_node

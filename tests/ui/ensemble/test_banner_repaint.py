@@ -1,7 +1,5 @@
 """Tests that the terminal is updated below the banner when the banner's height changes."""
 
-from __future__ import annotations
-
 from textual._compositor import CompositorUpdate
 
 from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until

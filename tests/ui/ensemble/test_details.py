@@ -1,7 +1,5 @@
 """Tests for the details screens of members, nodes and PDBs."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Tests for the time zone toggle, shrinking columns and context switching."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.ui.helpers import read_screen, wait_until

@@ -1,7 +1,5 @@
 """Tests for the message that is shown while there is no ensemble to display."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.ui.fakes import NOW, FakeWorld

@@ -1,7 +1,5 @@
 """A driver for the log pane in a single-pane app."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 

@@ -1,7 +1,5 @@
 """Tests for folded stack traces and wrapped lines in the log pane."""
 
-from __future__ import annotations
-
 import random
 from contextlib import asynccontextmanager
 

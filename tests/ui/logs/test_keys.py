@@ -1,7 +1,5 @@
 """Tests for the log pane's keys: search, level filter, jump to a time, wrap, copy and save."""
 
-from __future__ import annotations
-
 import random
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Property tests for the order of the pane's past lines, however they arrive."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

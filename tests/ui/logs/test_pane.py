@@ -1,7 +1,5 @@
 """Tests for the log pane: merging, filtering, member selection, and its title and footer."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

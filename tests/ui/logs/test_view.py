@@ -1,7 +1,5 @@
 """Tests for `LogView`: following, the ring buffer, filtering and rendering."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import cast
 

@@ -1,7 +1,5 @@
 """A driver that presses keys in the maintenance wizard and waits for the screen."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from textual.pilot import Pilot

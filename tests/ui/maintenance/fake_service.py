@@ -1,7 +1,5 @@
 """A fake maintenance service, and helpers that open the app and the wizard on it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import asynccontextmanager

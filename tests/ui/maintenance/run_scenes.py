@@ -1,7 +1,5 @@
 """A fixed run together with a cluster that matches it, optionally with the names of a real cluster."""
 
-from __future__ import annotations
-
 import re
 from contextlib import asynccontextmanager
 from typing import cast

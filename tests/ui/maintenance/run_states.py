@@ -1,7 +1,5 @@
 """Fixed run states, one for each situation that the wizard can show, and a fake engine that serves them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable
 from contextlib import asynccontextmanager

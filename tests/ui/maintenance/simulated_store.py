@@ -1,7 +1,5 @@
 """Shows a simulated cluster to the UI."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, Reset, SourceKind

@@ -1,7 +1,5 @@
 """Tests that drive the wizard with keys against the real engine, on a simulated cluster in virtual time."""
 
-from __future__ import annotations
-
 import dataclasses
 import math
 from collections.abc import AsyncGenerator

@@ -1,7 +1,5 @@
 """Tests of the options dialog."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

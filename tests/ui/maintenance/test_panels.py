@@ -1,7 +1,5 @@
 """Tests for the content of the run screen's panels, without a screen."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

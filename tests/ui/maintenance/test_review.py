@@ -1,7 +1,5 @@
 """Tests that drive the review with keys."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests for the run screen's navigation, its key guard, the uncordon after an abort, and pod activity."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 

@@ -1,7 +1,5 @@
 """Tests for the state from which the run screen is drawn, including the contradictions that it once showed."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -3,8 +3,6 @@
 The simulated cluster is the judge of what is true, also for a while after the run has ended.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Tests that drive the node picker with keys."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

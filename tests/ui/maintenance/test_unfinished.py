@@ -1,7 +1,5 @@
 """Tests for unfinished runs: detection at startup, display, resume and abort."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import cast
 

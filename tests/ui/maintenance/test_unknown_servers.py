@@ -1,7 +1,5 @@
 """Tests that ZooKeeper servers outside any known ensemble are evicted only after the user types their names."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

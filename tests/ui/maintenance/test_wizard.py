@@ -1,7 +1,5 @@
 """Tests that drive the maintenance wizard with keys against fixed run states."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import cast
 

@@ -1,7 +1,5 @@
 """Tests for the form that `x` opens in the review, and for the review's equivalent command line."""
 
-from __future__ import annotations
-
 import dataclasses
 import random
 import shlex

@@ -1,7 +1,5 @@
 """Tests for --exec, --until and --hold-timeout in the review, and before a resume."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the run screen during --exec and --until: the live node, the output, the choices and their dialogs."""
 
-from __future__ import annotations
-
 from contextlib import asynccontextmanager
 
 import pytest

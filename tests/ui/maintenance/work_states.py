@@ -1,7 +1,5 @@
 """Fixed states of a run with --exec and --until."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tests.ui.fakes import NOW

@@ -1,7 +1,5 @@
 """Opens the operation screen on a fake operation or a simulated rollout."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 from typing import Any

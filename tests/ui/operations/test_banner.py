@@ -1,7 +1,5 @@
 """The operation screen's banner shows the same diagnosis as the main screen's."""
 
-from __future__ import annotations
-
 import dataclasses
 from contextlib import asynccontextmanager
 

@@ -1,7 +1,5 @@
 """Tests that each blocker of a rollout requires its own typed confirmation on the screen."""
 
-from __future__ import annotations
-
 from tests.ui.helpers import read_screen, wait_until
 from tests.ui.operations.driver import WIDE, make_update, open_confirmation, open_operation
 from tests.unit.operations.rollout.simulator import RolloutSimulator

@@ -1,7 +1,5 @@
 """Tests for deploying from the command palette: the form, the preview, obstacles, and applying the objects."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """Tests for drills on the screen: the review, the typed confirmation, progress and results."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 from typing import cast

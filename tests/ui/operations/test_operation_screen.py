@@ -1,7 +1,5 @@
 """Tests for the operation screen: preview, confirmation, progress, and leaving while an operation runs."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 

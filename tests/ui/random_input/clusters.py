@@ -1,7 +1,5 @@
 """Two fake clusters that change at random: one with the real engine, and one that jumps between prepared states."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 from collections import defaultdict

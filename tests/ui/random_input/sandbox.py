@@ -1,7 +1,5 @@
 """Keeps random input from starting a program, opening a connection or touching a file outside one directory."""
 
-from __future__ import annotations
-
 import errno
 import os
 import sys

@@ -3,8 +3,6 @@
 RANDOM_INPUTS=50000 runs that many inputs instead of the short form, and RANDOM_SEED names the first seed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import os

@@ -1,7 +1,5 @@
 """A user who sends keys, clicks, pastes and resizes at random, without waiting for the screen."""
 
-from __future__ import annotations
-
 import asyncio
 import string
 

@@ -1,7 +1,5 @@
 """Sample past runs, and helpers that show them on the runs screen."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests for the screen of past runs and their reports."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for quitting with and without an active run, and for the run's bell and banner indicator."""
 
-from __future__ import annotations
-
 from typing import cast
 
 import pytest

@@ -1,7 +1,5 @@
 """In every table, sorted and filtered, a key acts on the row that the screen shows under the cursor."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Tests for the fault injection menu, which exists only in the demo."""
 
-from __future__ import annotations
-
 from tests.ui.fakes import KILL_LEADER, FakeFaultInjector
 from tests.ui.helpers import list_notifications, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance.driver import WIDE

@@ -1,7 +1,5 @@
 """Tests for the main screen: its content, layout, keys and ensemble selection."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 from pathlib import Path

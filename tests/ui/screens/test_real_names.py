@@ -1,7 +1,5 @@
 """The main screen with the long names of GKE and EKS."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import pytest

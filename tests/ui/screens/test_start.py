@@ -1,7 +1,5 @@
 """Tests for the order of the start: the members come first, and no key is lost meanwhile."""
 
-from __future__ import annotations
-
 from unittest import mock
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for themes, and for the effects of the configuration file on the screen."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Copying with the desktop's program."""
 
-from __future__ import annotations
-
 import os
 import sys
 from unittest import mock

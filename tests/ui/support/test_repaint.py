@@ -1,7 +1,5 @@
 """Tests for `Painter`, which delivers the store's views to subscribers at a limited rate."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncGenerator

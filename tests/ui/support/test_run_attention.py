@@ -1,7 +1,5 @@
 """Tests that the bell rings once each time that a run comes to need the user."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Tests for the filter that writes only changed segments to the terminal."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

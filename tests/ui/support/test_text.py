@@ -1,7 +1,5 @@
 """Tests for sanitizing, measuring and fitting text."""
 
-from __future__ import annotations
-
 import pytest
 from rich.style import Style
 

@@ -3,8 +3,6 @@
 tests/tour runs every lesson on real servers.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

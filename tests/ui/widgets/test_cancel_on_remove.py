@@ -1,7 +1,5 @@
 """Tests that a screen's subscriptions end before its children are removed, whenever the screen closes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The confirmation dialog: what stays in view, and which keys may answer it."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

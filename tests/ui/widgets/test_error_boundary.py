@@ -1,7 +1,5 @@
 """Tests that an unexpected error in a pane is shown there and saved as a crash report, while the rest keeps working."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import pkgutil

@@ -1,7 +1,5 @@
 """Tests that input reaches the intended widget in a burst, when pasted, and after Tab or a click."""
 
-from __future__ import annotations
-
 import pytest
 from textual import events
 from textual.widgets import Input

@@ -1,7 +1,5 @@
 """Tests for `Page`: wrapping, following the end, and updating rows."""
 
-from __future__ import annotations
-
 from textual.app import App, ComposeResult
 
 from tests.ui.pane_app import read_lines

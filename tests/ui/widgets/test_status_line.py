@@ -1,7 +1,5 @@
 """Tests for the layout of the status line and for the key hints in the footer."""
 
-from __future__ import annotations
-
 import pytest
 from textual.binding import ActiveBinding, Binding
 from textual.dom import DOMNode

@@ -1,7 +1,5 @@
 """Tests for the column layout and the `Grid` widget."""
 
-from __future__ import annotations
-
 import pytest
 from textual.app import App, ComposeResult
 

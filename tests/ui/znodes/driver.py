@@ -1,7 +1,5 @@
 """A driver for the znode pane in a single-pane app, backed by in-memory znodes."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Callable
 from contextlib import asynccontextmanager
 

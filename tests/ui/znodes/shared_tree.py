@@ -1,7 +1,5 @@
 """One in-memory znode tree that serves both the browser's reads and the searches and edits."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path

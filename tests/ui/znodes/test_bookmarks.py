@@ -1,7 +1,5 @@
 """Tests for navigating to a znode with path completion, bookmarks and the back key."""
 
-from __future__ import annotations
-
 from textual.widgets import Input
 
 from tests.ui.fakes import FakeWorld

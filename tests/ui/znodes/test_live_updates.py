@@ -1,7 +1,5 @@
 """Tests for the tree and the value view while znodes are created, changed and deleted, or no server responds."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from itertools import count

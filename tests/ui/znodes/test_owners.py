@@ -1,7 +1,5 @@
 """Tests for the owners of ephemeral znodes, the waiters of locks, and the znodes of well-known applications."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the znode pane: navigation, value formats, filtering and refreshing."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Tests for searching and editing znodes with keys, including the cases in which nothing may be written."""
 
-from __future__ import annotations
-
 import gzip
 import zlib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests for the znode pane's keys: create modes, ACLs, copies, exports, comparisons, pipes and logins."""
 
-from __future__ import annotations
-
 import gzip
 import random
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The znode screens that write do not act on a key that was pressed before they appeared."""
 
-from __future__ import annotations
-
 import pytest
 from textual import events
 

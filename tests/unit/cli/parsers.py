@@ -1,7 +1,5 @@
 """The argument parser of every command and subcommand."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.cli.arguments import Parser, get_subcommands

@@ -1,7 +1,5 @@
 """Flags must be typed in full: `--f --acc` does not mean `--force --accept-outage`."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterator
 from typing import cast

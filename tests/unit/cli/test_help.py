@@ -1,7 +1,5 @@
 """The help of every command, and the manual page and shell completions that are generated from it."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import pkgutil

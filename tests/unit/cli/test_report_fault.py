@@ -1,7 +1,5 @@
 """A bug report shows where zktui failed, and contains no user data."""
 
-from __future__ import annotations
-
 from zktui import __version__
 from zktui.cli import main
 from zktui.util.crash_report import CrashReporter

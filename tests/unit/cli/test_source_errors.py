@@ -1,7 +1,5 @@
 """When a source fails unexpectedly, its data becomes stale, the other sources continue, and it is reopened."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from typing import Any

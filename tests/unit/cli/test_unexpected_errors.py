@@ -1,7 +1,5 @@
 """An unexpected error is reported in one line, saved as a crash report, and never mistaken for another error."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

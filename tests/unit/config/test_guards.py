@@ -1,7 +1,5 @@
 """Tests that an error in config.toml that may hide a guard makes the possibly affected contexts read-only."""
 
-from __future__ import annotations
-
 import errno
 import os
 from dataclasses import replace

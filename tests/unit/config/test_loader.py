@@ -1,7 +1,5 @@
 """Tests for loading config.toml. An error is reported with its line, and the other sections still apply."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """How -n, -A, --ensemble and a StatefulSet's name combine into one target."""
 
-from __future__ import annotations
-
 import pytest
 
 from zktui.config.settings import Settings, resolve_target

@@ -1,7 +1,5 @@
 """Builders of domain objects for the tests of the core model."""
 
-from __future__ import annotations
-
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import Container, DisruptionBudget, OwnerReference, Pod, PodKey, PodSpec, StatefulSet
 from zktui.core.zookeeper.quorum_reason import QuorumCause

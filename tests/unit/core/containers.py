@@ -1,7 +1,5 @@
 """Members whose containers are simulated on this machine, so that scripts run in a real shell."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Fixtures: a store with the tutorial's objects, an API server over real HTTPS, and a fake pod runtime."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import ssl

@@ -1,7 +1,5 @@
 """Tests that the demo's temporary certificates pass the strictest checks of OpenSSL and Python."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 

@@ -1,7 +1,5 @@
 """Tests of the whole demo cluster without members, and therefore without Java. tests/scenarios covers members."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """Tests of each demo fault in isolation. tests/embedded/test_demo_break.py injects faults into a whole cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests of `zktui demo --break` as the command of a run that was started inside `zktui demo`."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

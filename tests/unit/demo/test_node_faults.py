@@ -1,7 +1,5 @@
 """Tests of stopped, rebooted and replaced nodes, on a demo cluster without members and through its API."""
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """What `zktui demo` and the Makefile's installer do on a machine that lacks programs."""
 
-from __future__ import annotations
-
 import io
 import os
 import sys

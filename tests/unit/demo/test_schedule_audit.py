@@ -1,7 +1,5 @@
 """Tests of the audit and the request faults that random schedules use (tests/embedded), against a bare API server."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

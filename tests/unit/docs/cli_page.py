@@ -1,7 +1,5 @@
 """The generator of docs/reference/cli.md. `make docs` runs it."""
 
-from __future__ import annotations
-
 import sys
 import textwrap
 from collections import Counter

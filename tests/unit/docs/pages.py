@@ -1,7 +1,5 @@
 """Reads the project's Markdown pages: their links, heading anchors and code."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

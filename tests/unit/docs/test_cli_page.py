@@ -1,7 +1,5 @@
 """Tests that docs/reference/cli.md is current and complete."""
 
-from __future__ import annotations
-
 import re
 
 from tests.unit.docs.cli_page import render_page

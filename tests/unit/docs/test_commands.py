@@ -1,7 +1,5 @@
 """Tests that the commands shown in the docs are valid. None of them is run."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

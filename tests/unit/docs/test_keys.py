@@ -1,7 +1,5 @@
 """docs/reference/keys.md lists every key binding in the section of its screen or pane, and no key that is not bound."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 import re

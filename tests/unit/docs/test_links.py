@@ -1,7 +1,5 @@
 """Tests that the links, paths and figures in the docs match the repository and the source distribution."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests for the benchmark's helpers: the results page, the simulated link, the terminal and resource usage."""
 
-from __future__ import annotations
-
 import sys
 import time
 

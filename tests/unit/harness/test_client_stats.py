@@ -1,7 +1,5 @@
 """Tests for the figures of the session clients, and that the documented settings are the measured ones."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

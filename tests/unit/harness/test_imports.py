@@ -1,7 +1,5 @@
 """Tests for the imports between the modules of the test suite."""
 
-from __future__ import annotations
-
 import grimp
 
 

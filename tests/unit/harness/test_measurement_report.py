@@ -1,7 +1,5 @@
 """Tests for the page of measurements: medians, worst values, and which runs a new measurement replaces."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests for how `make quick` selects the tests for a change, and reports those that it omits."""
 
-from __future__ import annotations
-
 import subprocess
 import uuid
 from pathlib import Path

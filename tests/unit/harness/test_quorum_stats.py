@@ -1,7 +1,5 @@
 """Tests for computing quorum statistics from samples of an ensemble. The samples are 0.1 s apart."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """Tests of how a generated cluster's plans are read, and of the verdicts on its drains."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of the generated clusters, and of the stand-ins that act on them."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 from unittest import mock

@@ -1,7 +1,5 @@
 """Tests for the default selection of tests."""
 
-from __future__ import annotations
-
 import argparse
 import shlex
 from types import SimpleNamespace

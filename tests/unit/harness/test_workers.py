@@ -1,7 +1,5 @@
 """Tests for the number of workers, and the order in which they take test files."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests that the external monitor counts write gaps and outages that are still open when it stops."""
 
-from __future__ import annotations
-
 from tests.e2e.quorum_stats import Sample, SrvrReply, WriteStats, compute_stats
 from tests.e2e.writer import find_longest_gap
 

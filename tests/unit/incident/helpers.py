@@ -1,7 +1,5 @@
 """Builds timed log lines, and scans them for the events of an incident."""
 
-from __future__ import annotations
-
 from zktui.core.logs.log_buffer import LogLine
 from zktui.incident.from_logs import IncidentScanner
 from zktui.incident.model import IncidentEvent

@@ -1,7 +1,5 @@
 """Tests for building an incident timeline from log lines and Kubernetes Events."""
 
-from __future__ import annotations
-
 import random
 import time
 from typing import Any

@@ -1,7 +1,5 @@
 """Builds lines for a log buffer, filters the buffer and reads it."""
 
-from __future__ import annotations
-
 from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter

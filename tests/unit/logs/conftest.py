@@ -1,7 +1,5 @@
 """Fixtures for the log tests."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.ui.fakes import FakeWorld

@@ -1,7 +1,5 @@
 """Tests for `LogBuffer`, which groups lines into events and filters them."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for `StreamFilter`, which filters a log stream and adds context lines."""
 
-from __future__ import annotations
-
 import json
 import random
 

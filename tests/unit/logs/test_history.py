@@ -1,7 +1,5 @@
 """Tests for `LogHistoryReader`, which merges the past logs of all members."""
 
-from __future__ import annotations
-
 import random
 from itertools import pairwise
 

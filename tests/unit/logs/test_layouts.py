@@ -1,7 +1,5 @@
 """Tests that the pane and `zktui logs` show or hide an event whole, in every layout."""
 
-from __future__ import annotations
-
 import pytest
 
 from zktui.core.interfaces import LogRange

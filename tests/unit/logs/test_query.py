@@ -1,7 +1,5 @@
 """Tests for search queries, and for the time limit on regular expressions."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for `LogFeed`, which follows the logs of an ensemble's pods and merges them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

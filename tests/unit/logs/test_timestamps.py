@@ -1,7 +1,5 @@
 """Tests for parsing times that the user enters, and for formatting log timestamps."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -3,8 +3,6 @@
 Nothing is simulated, so a case can be a state that a simulated run passes through too quickly, or never reaches.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Mapping
 from functools import partialmethod

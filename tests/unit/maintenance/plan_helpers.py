@@ -1,7 +1,5 @@
 """Helpers for planner tests, which build plans from snapshots of the simulated cluster with optional edits."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any

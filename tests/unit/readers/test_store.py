@@ -1,7 +1,5 @@
 """Tests for the store, which applies batches of updates, builds immutable views and tracks staleness."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

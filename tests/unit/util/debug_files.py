@@ -1,7 +1,5 @@
 """Writes the debug log to a file, and reads its messages."""
 
-from __future__ import annotations
-
 from contextlib import closing, contextmanager
 
 import pytest

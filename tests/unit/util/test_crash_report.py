@@ -1,7 +1,5 @@
 """Tests for writing, redacting and printing crash reports."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests for `IndexedQueue` and `SortedIntQueue`."""
 
-from __future__ import annotations
-
 import random
 from collections import deque
 

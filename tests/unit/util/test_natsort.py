@@ -1,7 +1,5 @@
 """Tests for natural sorting."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

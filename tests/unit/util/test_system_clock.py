@@ -1,7 +1,5 @@
 """Tests for the system clock, which measures the age of observations."""
 
-from __future__ import annotations
-
 import sys
 import time
 

@@ -1,7 +1,5 @@
 """Tests that output works in every encoding, and that a failed write does not stop the program."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

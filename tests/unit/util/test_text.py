@@ -1,7 +1,5 @@
 """Tests for the text formatting helpers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Helpers that run edits through `execute_edit` on an in-memory tree."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A fake znode client that keeps its tree in memory and applies ZooKeeper's rules to each operation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Helpers that run `zktui znode` against one real server, and verify the result with a kazoo superuser session."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Generator

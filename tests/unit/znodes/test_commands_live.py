@@ -1,7 +1,5 @@
 """Tests for commands that could lose data or lock out owners, on a real server of each release, verified with kazoo."""
 
-from __future__ import annotations
-
 import itertools
 import shlex
 import threading

@@ -1,7 +1,5 @@
 """Model-based tests: random commands run on random trees on a real server, and are compared with a model."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import re

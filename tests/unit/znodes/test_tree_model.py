@@ -1,7 +1,5 @@
 """Tests for `TreeModel`, which maps the rows of the znode browser to paths."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Tests for walking a tree (each znode once, parents first, in order, in few requests) and for searching it."""
 
-from __future__ import annotations
-
 import random
 import threading
 import time

@@ -1,7 +1,5 @@
 """`zktui check`: check each member against the chapters of the tutorial."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

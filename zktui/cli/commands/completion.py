@@ -1,7 +1,5 @@
 """`zktui completion`: print a shell completion script."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """`zktui demo`: run a demo cluster on this machine."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """`zktui deploy`: create or change an ensemble."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

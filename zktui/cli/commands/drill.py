@@ -1,7 +1,5 @@
 """`zktui drill`: cause one failure on purpose, and follow the recovery."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

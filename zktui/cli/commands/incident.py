@@ -1,7 +1,5 @@
 """`zktui incident`: explain what happened to an ensemble, and why."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """`zktui logs`: print the members' logs as one stream."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from typing import TYPE_CHECKING

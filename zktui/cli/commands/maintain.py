@@ -1,7 +1,5 @@
 """`zktui maintain`: drain nodes, one member at a time."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """`zktui man`: print the manual page."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

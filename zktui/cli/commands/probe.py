@@ -1,7 +1,5 @@
 """`zktui probe`: measure the interruptions that clients see."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """`zktui rbac`: print the roles of manifests/rbac.yaml, selected by the user's task."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """`zktui report-fault`: print the details that a bug report needs, ready to paste."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections.abc import Iterator

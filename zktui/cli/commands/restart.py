@@ -1,7 +1,5 @@
 """`zktui restart`: evict one member, and wait until it has rejoined."""
 
-from __future__ import annotations
-
 import argparse
 import math
 from typing import TYPE_CHECKING

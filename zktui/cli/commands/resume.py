@@ -1,7 +1,5 @@
 """`zktui resume`: continue an unfinished run."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

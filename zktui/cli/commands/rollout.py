@@ -1,7 +1,5 @@
 """`zktui rollout`: update an ensemble's pods. Also defines the flags of every command that replaces pods."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """`zktui runs`: list past runs and show their reports. It needs no cluster."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

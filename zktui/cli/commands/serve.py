@@ -1,7 +1,5 @@
 """`zktui serve`: serve the UI to a web browser."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

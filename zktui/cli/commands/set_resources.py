@@ -1,7 +1,5 @@
 """`zktui set-resources`: change the members' CPU and memory."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

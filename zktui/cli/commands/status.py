@@ -1,7 +1,5 @@
 """`zktui status`: show the current status of every ensemble."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

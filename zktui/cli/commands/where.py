@@ -1,7 +1,5 @@
 """`zktui where`: list unfinished runs, and the commands that finish them."""
 
-from __future__ import annotations
-
 import argparse
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """`zktui check`: run the checks of the tutorial's chapters, and print a summary and the problems."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """Reads lines and handles Ctrl-C at a plain terminal, without blocking the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """`zktui deploy`: render the manifest, show its diff, apply it server-side, and wait for quorum."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct

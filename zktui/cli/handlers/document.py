@@ -1,7 +1,5 @@
 """Renders a document as text, with full names and without control characters. A terminal gets colors and wrapping."""
 
-from __future__ import annotations
-
 import sys
 
 from zktui.cli.handlers.output import TextColumn, echo_stderr, format_table

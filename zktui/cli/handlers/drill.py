@@ -1,9 +1,7 @@
 """`zktui drill process` and `zktui drill storage`: cause a failure on purpose, and follow the recovery."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
-from typing import Literal, TypeVar
+from typing import Literal
 
 from msgspec import Struct
 
@@ -31,7 +29,6 @@ from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, BlockedError, 
 from zktui.util.text import join_names, sanitize, to_sentence
 
 OutputFormat = Literal["text", "jsonl"]
-T = TypeVar("T")
 
 
 class ProcessDrillRequest(Struct, frozen=True):
@@ -105,7 +102,7 @@ async def prompt_confirmation(question: str, expected: str, *, yes: bool) -> str
     return answer
 
 
-async def run_uninterrupted(work: Callable[[], Awaitable[T]]) -> T:
+async def run_uninterrupted[T](work: Callable[[], Awaitable[T]]) -> T:
     """Run the drill to its end and return its outcome. Ctrl-C only prints a notice. Raises BlockedError."""
 
     def on_interrupt(_: object) -> None:

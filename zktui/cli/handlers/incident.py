@@ -1,7 +1,5 @@
 """`zktui incident`: print a summary of what happened to an ensemble, and a timeline with its log lines."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import shutil

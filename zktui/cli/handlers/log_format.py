@@ -1,7 +1,5 @@
 """Formats log lines for `zktui logs`, as text or JSON."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from itertools import cycle

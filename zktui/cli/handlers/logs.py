@@ -1,7 +1,5 @@
 """`zktui logs`: print the members' logs, merged as in the log pane."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import AsyncIterator, Mapping, Sequence

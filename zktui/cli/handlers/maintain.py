@@ -1,7 +1,5 @@
 """`zktui maintain`: plan, confirm and start a run without the UI."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections.abc import Iterator

@@ -1,12 +1,10 @@
 """Text and JSON output for pipes and terminals. Table cells are aligned and free of control characters."""
 
-from __future__ import annotations
-
 import math
 import sys
 import time
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -27,7 +25,6 @@ if TYPE_CHECKING:
     from zktui.maintenance.model.run import JsonValue
 
 
-T = TypeVar("T")
 LONG_WAIT = 60.0
 """Seconds within which a pod has usually terminated, or a member has rejoined."""
 WAIT_REMINDER_INTERVAL = 300.0
@@ -35,7 +32,7 @@ COLUMN_GAP = " " * 3
 PROGRESS_INDENT = " " * 10
 
 
-class TextColumn(Struct, Generic[T], frozen=True):
+class TextColumn[T](Struct, frozen=True):
     """A column of a printed table, with the function that formats its cell for one item."""
 
     title: str
@@ -45,7 +42,7 @@ class TextColumn(Struct, Generic[T], frozen=True):
     """Whether a narrow terminal omits the column, rather than start a further table for it."""
 
 
-def format_table(items: Iterable[T], *columns: TextColumn[T], width: int | None = None) -> str:
+def format_table[T](items: Iterable[T], *columns: TextColumn[T], width: int | None = None) -> str:
     """Format a row for each item as kubectl does: columns as wide as their widest cell, three spaces apart.
 
     With a `width`, it has colors, and the columns that do not fit form further tables, each with the first column.

@@ -1,7 +1,5 @@
 """`zktui --plain`: a line-based interface that prints each change as a sentence, and runs each input as a command."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Encodes a maintenance plan as JSON. Unlike the text, it lists every node and finding."""
 
-from __future__ import annotations
-
 from zktui.maintenance.model.client_impact import PROBE_LIMITS
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Finding, Gate, NodePlan, Plan, PlannedMember, PlanStep, PodDrainVerdict

@@ -1,7 +1,5 @@
 """`zktui probe`: measure the interruptions that clients see, with one session for each member."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Literal
 

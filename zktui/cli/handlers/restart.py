@@ -1,7 +1,5 @@
 """`zktui restart`: review the restart of one member, ask, and follow it."""
 
-from __future__ import annotations
-
 from zktui.cli.handlers.document import format_for_stdout
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.plan_json import finding_to_json, gate_to_json

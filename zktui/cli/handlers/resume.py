@@ -1,7 +1,5 @@
 """`zktui resume` and `zktui abort`: take over an unfinished run, to continue it or to end it."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Literal
 

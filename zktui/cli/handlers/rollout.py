@@ -1,7 +1,5 @@
 """`zktui rollout` and `zktui set-resources`: update an ensemble's pods while tracking its quorum."""
 
-from __future__ import annotations
-
 import signal
 
 from msgspec import Struct

@@ -1,12 +1,10 @@
 """The gate checks, prompts and result output shared by the commands that change a workload."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Literal, TypeVar
+from typing import Literal
 
 from msgspec import Struct
 
@@ -48,7 +46,6 @@ from zktui.util.structs import replace
 from zktui.util.text import join_names, sanitize, to_sentence
 
 OutputFormat = Literal["text", "json"]
-T = TypeVar("T")
 ERROR_TYPES: dict[ObstacleCode, type[ZktuiError]] = {
     ObstacleCode.INVALID_REQUEST: UsageError,
     ObstacleCode.MISSING: NoEnsembleError,
@@ -208,7 +205,7 @@ async def confirm_change(question: str, options: ChangeOptions) -> bool:
     return False
 
 
-async def run_interruptible(work: Callable[[Callable[[], bool]], Awaitable[T]]) -> T:
+async def run_interruptible[T](work: Callable[[Callable[[], bool]], Awaitable[T]]) -> T:
     """Run `work` and return its result. `work` receives a function that returns whether it should stop.
 
     Ctrl-C stops it after the request in flight, and the rest of the update remains held. Raises ZktuiError if the work

@@ -1,7 +1,5 @@
 """Follows a run in a plain terminal: prints its progress, handles signals, and prints its outcome."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import signal

@@ -1,7 +1,5 @@
 """The prompts of a run in a plain terminal: to end a hold, to decide about its work, to skip a check, or to resume."""
 
-from __future__ import annotations
-
 import asyncio
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """`zktui runs`: list the past runs of this machine, or rebuild the report of one from its journal."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Sequence

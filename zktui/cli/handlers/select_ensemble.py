@@ -1,7 +1,5 @@
 """Finds a command's target in the cluster. `resolve_target` has already made the flags agree on its namespace."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

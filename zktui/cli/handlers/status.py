@@ -1,7 +1,5 @@
 """`zktui status`: print the quorum, members and PDBs of every ensemble once."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 This reads all pods, because the store keeps only those that run ZooKeeper.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import textwrap

@@ -1,7 +1,5 @@
 """The JSON document of `zktui status`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

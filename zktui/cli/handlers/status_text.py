@@ -1,7 +1,5 @@
 """The text of `zktui status`."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 

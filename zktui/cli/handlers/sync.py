@@ -1,7 +1,5 @@
 """Waits for a command's first view of the cluster, and warns if it is incomplete."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from zktui.cli.handlers.output import warn

@@ -1,7 +1,5 @@
 """Collects the unfinished runs and drills that are visible from this machine, and the reads that failed."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """`zktui where`: print what is unfinished, who holds it, which nodes are cordoned, and what to do next."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from zktui.cli.handlers.document import format_for_stdout

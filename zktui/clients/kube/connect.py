@@ -1,7 +1,5 @@
 """The entry point of the Kubernetes client: one connection to one cluster, with all of its clients."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import Any

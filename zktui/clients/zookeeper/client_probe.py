@@ -4,8 +4,6 @@ The load is light: ten reads per second and member, for which a server logs noth
 resumes a lost session through another member, with a backoff that grows with the outage.
 """
 
-from __future__ import annotations
-
 import contextlib
 import enum
 import math

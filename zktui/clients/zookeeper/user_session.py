@@ -1,7 +1,5 @@
 """A session that the user asked for. It gives up its connection when needed, and reopens for the next request."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

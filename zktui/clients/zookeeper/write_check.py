@@ -1,7 +1,5 @@
 """The write check: a session on each member, a write through each, and reads of that write through all the others."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import secrets
@@ -9,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
 from zktui.clients.zookeeper.protocol.resumer import PodSessionResumer
@@ -30,8 +28,6 @@ LIMITED_TIMEOUT = 2.0
 """Seconds for each step if the check holds zktui's only connection to a member while it waits for the others."""
 # Dial errors that prove that the pod was reached. After any other error, that is unknown.
 _POD_SIDE_ERRNOS = frozenset({errno.ECONNREFUSED, errno.ECONNRESET, errno.ETIMEDOUT})
-
-T = TypeVar("T")
 
 
 class SessionWriteChecker:
@@ -111,7 +107,7 @@ class SessionWriteChecker:
 
         return await self._run_in_session(ensemble, pod, timeout, work)
 
-    async def _run_in_session(
+    async def _run_in_session[T](
         self, ensemble: Ensemble, pod: Pod, timeout: float, work: Callable[[ZooKeeperSession, Callable[[], float]], T]
     ) -> Reply[T]:
         """Run `work` in a worker thread, in a new session through this pod."""
@@ -122,7 +118,7 @@ class SessionWriteChecker:
         finally:
             threads.close()
 
-    def _run_blocking(
+    def _run_blocking[T](
         self,
         ensemble: Ensemble,
         pod: PodKey,
@@ -272,7 +268,7 @@ class _MemberSession:
         return deleted
 
 
-async def _run_all(threads: DaemonThreadPool, jobs: Sequence[Callable[[], T]]) -> list[T]:
+async def _run_all[T](threads: DaemonThreadPool, jobs: Sequence[Callable[[], T]]) -> list[T]:
     return list(await asyncio.gather(*(threads.run(job) for job in jobs)))
 
 

@@ -1,12 +1,10 @@
 """Implements `ZnodeClient` and `WritableZnodeClient` over one kazoo session, with batched reads and transactions."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 from zktui.clients.zookeeper.protocol import requests
 from zktui.clients.zookeeper.protocol.batching import MAX_BATCH_SIZE, Batch, ErrorCode, RequestRecord
@@ -49,7 +47,6 @@ _REASONS_BY_CODE = {
     -119: ZnodeErrorReason.READ_ONLY,
     -125: ZnodeErrorReason.QUOTA_EXCEEDED,
 }
-T = TypeVar("T")
 
 
 class ClientSetup(NamedTuple):
@@ -289,7 +286,7 @@ def _build_change_error(change: ZnodeOp, code: int) -> ZnodeError:
     return _build_error(change.path, code)
 
 
-def _with_errors(replies: Sequence[T | ErrorCode], paths: Sequence[str]) -> list[T | ZnodeError]:
+def _with_errors[T](replies: Sequence[T | ErrorCode], paths: Sequence[str]) -> list[T | ZnodeError]:
     pairs = zip(replies, paths, strict=True)
     return [_build_error(path, reply) if isinstance(reply, ErrorCode) else reply for reply, path in pairs]
 

@@ -1,7 +1,5 @@
 """Opens znode clients through an ensemble's pods, or to the addresses of a connect string."""
 
-from __future__ import annotations
-
 import re
 import socket
 from collections.abc import Callable, Collection, Sequence
@@ -255,7 +253,7 @@ def _list_clients(dialer: Dialer, routes: Sequence[_Route]) -> dict[str, str]:
     for route in routes:
         try:
             text = send_word(dialer, route.pod, route.port, "cons", CONNECT_TIMEOUT)
-        except (NoReplyError, OSError):
+        except NoReplyError, OSError:
             continue
         addresses |= {hex(client.session): client.address for client in parse_cons(text) or () if client.session}
     return addresses

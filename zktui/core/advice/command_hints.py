@@ -7,8 +7,6 @@ The cluster is set once per process with `use_cluster`, like a locale. There is 
 suggests commands has no access to it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

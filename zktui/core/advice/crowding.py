@@ -4,8 +4,6 @@ That happens where anti-affinity is only preferred, and a drain leaves a member 
 move the member back afterwards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct

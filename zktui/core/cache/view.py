@@ -1,7 +1,5 @@
 """The immutable views of the cluster that panes display and commands print."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 

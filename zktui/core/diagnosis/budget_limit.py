@@ -1,7 +1,5 @@
 """Chooses the limit of the PDB that zktui advises or creates for an ensemble. It allows one disruption."""
 
-from __future__ import annotations
-
 import enum
 
 from msgspec import Struct

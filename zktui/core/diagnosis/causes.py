@@ -1,7 +1,5 @@
 """Finds Kubernetes' reason why a pod is missing or its server does not run, as `kubectl describe` would show it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The known causes of a lost quorum. One of them decides the headline and the next step."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """The one list of an ensemble's problems. docs/contributing.md shows how to add a rule."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from zktui.core.cache.view import ClusterView

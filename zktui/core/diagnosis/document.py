@@ -1,7 +1,5 @@
 """Problems in full, for `status`, `where`, `--plain` and the UI's list."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import zip_longest
 

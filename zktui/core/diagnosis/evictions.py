@@ -1,7 +1,5 @@
 """Explains a member by the kubelet's evictions of its pods. Each one leaves a new pod, which has no restarts."""
 
-from __future__ import annotations
-
 from zktui.core.advice.command_hints import format_kubectl
 from zktui.core.diagnosis.exits import shorten_message
 from zktui.core.diagnosis.facts import Facts

@@ -1,7 +1,5 @@
 """Explains why a container exited, from its status and the kubelet's Events, and finds those that keep exiting."""
 
-from __future__ import annotations
-
 import enum
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """What is known about an ensemble at one moment, which is the only input of the diagnosis."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Decides why a member does not serve, from its log, its peers and what Kubernetes reports."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.diagnosis.causes import explain_container, find_cause

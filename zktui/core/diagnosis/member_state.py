@@ -1,7 +1,5 @@
 """Decides in which way a member is down, and which members have no pod."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterator
 

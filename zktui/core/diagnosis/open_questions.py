@@ -1,7 +1,5 @@
 """Decides which members are worth a test that nobody has asked for, and when none may run."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.diagnosis.facts import Facts

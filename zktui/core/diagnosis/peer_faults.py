@@ -1,7 +1,5 @@
 """Explains a member that does not serve by its way to the other members."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """A problem of an ensemble, as every front end shows it. Its texts are raw, and each renderer escapes them."""
 
-from __future__ import annotations
-
 import enum
 
 from msgspec import Struct

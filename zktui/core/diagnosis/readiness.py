@@ -1,7 +1,5 @@
 """Decides whether a member that serves has been NotReady for too long, and finds what keeps it so."""
 
-from __future__ import annotations
-
 import re
 
 from zktui.core.diagnosis.causes import explain_container

@@ -1,7 +1,5 @@
 """Shortens a list of problems for people, so that it says each fact once. JSON keeps every problem."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Hashable, Iterable, Sequence
 

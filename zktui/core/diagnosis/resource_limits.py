@@ -1,7 +1,5 @@
 """Explains a slow member by its CPU limit or its heap."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Explains a quorum that was lost because a StatefulSet was scaled below its voter list."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from zktui.core.advice.command_hints import format_kubectl

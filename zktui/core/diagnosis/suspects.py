@@ -1,7 +1,5 @@
 """Chooses the members whose Events and logs are worth reading. A healthy ensemble has none."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 from msgspec import Struct

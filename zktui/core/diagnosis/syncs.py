@@ -1,7 +1,5 @@
 """Explains a member that does not serve by its sync with the leader."""
 
-from __future__ import annotations
-
 from zktui.core.advice.command_hints import format_zktui
 from zktui.core.diagnosis.exits import keeps_restarting
 from zktui.core.diagnosis.facts import Activity, Facts

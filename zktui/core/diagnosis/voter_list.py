@@ -1,7 +1,5 @@
 """The differences between an ensemble's voter list and its pods: voters without a pod, and servers in no list."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Infers from a container's manifest which ports its ZooKeeper server listens on."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import lru_cache

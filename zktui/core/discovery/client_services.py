@@ -1,7 +1,5 @@
 """Finds the Services that lead clients to an ensemble, and those that are meant to but may not."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Iterator, Sequence
 

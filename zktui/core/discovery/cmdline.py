@@ -4,8 +4,6 @@ A name that only appears as an argument does not count. Shell text is parsed jus
 commands, and nothing is expanded. Parsing takes linear time in the length of the script.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """A member's data directories, the volumes that hold them, and whether the data follows the pod."""
 
-from __future__ import annotations
-
 import enum
 import posixpath
 import re

@@ -3,8 +3,6 @@
 A mention of ZooKeeper in a path or an argument is no evidence, because brokers wait for it and exporters query it.
 """
 
-from __future__ import annotations
-
 import enum
 import re
 from collections.abc import Iterable, Mapping, Sequence

@@ -5,8 +5,6 @@ because they differ while servers are added or removed. Hosts are qualified with
 them, because two ensembles of `zk1`, `zk2` and `zk3` in different namespaces report the same text.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import NamedTuple

@@ -4,8 +4,6 @@ A group is derived from its pods. It is remembered, so that it keeps its ensembl
 replaced.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from functools import reduce
 

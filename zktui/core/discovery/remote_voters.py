@@ -1,7 +1,5 @@
 """Accounts for voters that run in another namespace, so that they are not reported as lost."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Builds ensembles from the StatefulSets and pods that run ZooKeeper, without relying on any single label."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from zktui.core.discovery.client_ports import infer_listen_ports

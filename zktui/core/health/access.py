@@ -1,7 +1,5 @@
 """What was read about the way from clients to an ensemble's members."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 

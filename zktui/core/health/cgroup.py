@@ -1,7 +1,5 @@
 """Judges the readings of a container's cgroup."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from zktui.core.health.investigation import Throttling

@@ -5,8 +5,6 @@ same containers. No restart or eviction can then have cost the quorum. Failed at
 serves in them, so they do not count.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from msgspec import Struct, field

@@ -4,8 +4,6 @@ A single reading says nothing, because a healthy heap fills up between two colle
 any. So only the lowest use counts, over a minute in which the use has dropped several times.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import NamedTuple

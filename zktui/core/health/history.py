@@ -1,7 +1,5 @@
 """What has happened to an ensemble in the last ten minutes."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """The results of the tests that look for the cause of a problem. Members are named by their pods."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 

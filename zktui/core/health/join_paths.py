@@ -1,7 +1,5 @@
 """The paths that a looking member needs to join the others, and what their failures prove."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from zktui.core.health.investigation import BrokenLink, LinkFault

@@ -1,7 +1,5 @@
 """The health of an ensemble as it was measured, which the diagnosis turns into problems."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Judges a server's file descriptors, which takes only one reading."""
 
-from __future__ import annotations
-
 from zktui.core.health.model import Signal, SignalLevel
 from zktui.core.zookeeper.metrics import ServerMetrics
 

@@ -3,8 +3,6 @@
 A server's own latency does not show a pause, because it times a request only from the moment that it reads it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.health.model import Signal, SignalLevel

@@ -1,7 +1,5 @@
 """Judges each member's recent counters. docs/reference/problems.md has the thresholds and their reasons."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from zktui.core.health.model import MemberHealth, Signal, SignalLevel

@@ -1,7 +1,5 @@
 """What zktui cannot measure on an ensemble, and what would allow it. This is a note, never a problem."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

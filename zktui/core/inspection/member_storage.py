@@ -4,8 +4,6 @@ A server writes a snapshot when it starts and when it becomes the leader, and ex
 volumes fill up equally, so an ensemble that serves well can be lost in a single election.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec import Struct

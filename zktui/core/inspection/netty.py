@@ -4,8 +4,6 @@ Source: `serverCnxnFactory` in the ZooKeeper Administrator's Guide. One factory 
 supports TLS.
 """
 
-from __future__ import annotations
-
 import re
 
 from zktui.core.discovery.client_ports import infer_listen_ports, parse_listen_ports

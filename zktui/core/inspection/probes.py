@@ -5,8 +5,6 @@ Guide. A running server replies imok to `ruok` whether or not it is serving, and
 serving. Anything that is not recognized is reported as unknown.
 """
 
-from __future__ import annotations
-
 import enum
 import re
 from collections.abc import Iterator, Mapping, Sequence

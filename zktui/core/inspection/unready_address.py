@@ -4,8 +4,6 @@ Of the two election connections between two servers, ZooKeeper keeps the one tha
 needs an address unless no voter has a higher id.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Read the names and the dates of X.509 certificates. Signatures are not verified."""
 
-from __future__ import annotations
-
 import base64
 import warnings
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The client probe, which measures the impact of a maintenance on ZooKeeper clients."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Protocol
 

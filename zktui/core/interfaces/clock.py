@@ -1,7 +1,5 @@
 """The clock protocol."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 

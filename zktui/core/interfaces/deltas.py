@@ -1,7 +1,5 @@
 """The small, immutable changes that sources send to the store in batches, each with the time it was observed."""
 
-from __future__ import annotations
-
 import enum
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Fault injection for the demo cluster."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from msgspec import Struct

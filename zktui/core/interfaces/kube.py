@@ -1,7 +1,5 @@
 """The typed Kubernetes client protocol, and the description of the connected cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Protocol

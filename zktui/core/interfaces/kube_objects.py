@@ -1,7 +1,5 @@
 """The protocols for untyped Kubernetes objects, exec in containers, and Events."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

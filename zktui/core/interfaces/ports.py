@@ -1,7 +1,5 @@
 """The protocol for learning about a member's port without speaking ZooKeeper's protocol."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from msgspec import Struct

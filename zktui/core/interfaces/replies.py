@@ -1,18 +1,12 @@
 """The outcomes of a request: success, rejection, or no response."""
 
-from __future__ import annotations
-
-from typing import Generic, TypeVar
-
 from msgspec import Struct
 
-T_co = TypeVar("T_co", covariant=True)
 
-
-class Success(Struct, Generic[T_co], frozen=True):
+class Success[T](Struct, frozen=True):
     """The request succeeded. `at` is the monotonic time just before it was sent."""
 
-    value: T_co
+    value: T
     at: float
     warnings: tuple[str, ...] = ()
 
@@ -65,7 +59,7 @@ class NoResponse(Struct, frozen=True):
     """Whether this was the first request, and its reply may still arrive."""
 
 
-Reply = Success[T_co] | Rejection | NoResponse
+type Reply[T] = Success[T] | Rejection | NoResponse
 
 
 def failure_reason(reply: Reply[object]) -> str:

@@ -1,7 +1,5 @@
 """The protocols for streaming sources: cluster deltas and container logs."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """The protocols through which the znode browser reads znodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """The protocols and types for reading and changing znodes in bulk. All calls block, so use worker threads."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The protocols for connecting to a pod's port and for querying ZooKeeper servers."""
 
-from __future__ import annotations
-
 import enum
 import re
 import socket

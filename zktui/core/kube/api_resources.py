@@ -1,7 +1,5 @@
 """The Kubernetes API resources that zktui reads or changes."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 

@@ -4,8 +4,6 @@ The controller waits until a pod has been Ready for `minReadySeconds`. This modu
 never on the local clock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from zktui.core.kube.objects import Pod, StatefulSet

@@ -1,7 +1,5 @@
 """Decodes a container's status from a pod that was read as a plain document. Its messages are redacted."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.kube.objects import ContainerExit, ContainerWait

@@ -1,7 +1,5 @@
 """Decodes Kubernetes Events."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Names the finalizers that keep a terminating pod from being deleted."""
 
-from __future__ import annotations
-
 from zktui.core.kube.objects import Pod
 from zktui.util.text import summarize_names
 

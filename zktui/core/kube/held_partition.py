@@ -1,7 +1,5 @@
 """The annotation with which a rollout marks a StatefulSet whose partition it has raised."""
 
-from __future__ import annotations
-
 HELD_ANNOTATION = "zktui/partition"
 """The annotation on a held StatefulSet. Its value is the original partition, or `NO_PARTITION`."""
 

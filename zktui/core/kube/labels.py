@@ -1,16 +1,13 @@
 """Kubernetes label selectors, evaluated like apimachinery and parsed like kubectl's -l and --pod-selector."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
-from types import MappingProxyType
 
 from msgspec import Struct
 
 Labels = Mapping[str, str]
 
-NO_LABELS: Labels = MappingProxyType({})
+NO_LABELS: Labels = frozendict()
 
 
 class Requirement(Struct, frozen=True):
@@ -46,7 +43,7 @@ def _matches_comparison(value: str | None, operator: str, values: tuple[str, ...
     try:
         left = int(value or "")
         right = int(values[0])
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return False
     return left > right if operator == "Gt" else left < right
 

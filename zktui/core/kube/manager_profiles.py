@@ -3,8 +3,6 @@
 A setting that a profile does not mention is unknown. Advice then says what to achieve, and has no command.
 """
 
-from __future__ import annotations
-
 import enum
 import json
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 Helm and kubectl change a workload only when someone runs them, so they are not managers.
 """
 
-from __future__ import annotations
-
 import re
 from string import Template
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Timestamps are seconds since the epoch (float), CPU is in millicores, and memory
 is immutable and identified by its UID, so a pod that is recreated under the same name is a different pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 

@@ -3,13 +3,9 @@
 An override is attached to each pod and StatefulSet when it is read, so detection needs no other source.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from fnmatch import fnmatchcase
-from typing import Generic, NamedTuple, TypeVar
-
-T = TypeVar("T")
+from typing import NamedTuple
 
 ANNOTATION_PREFIX = "zktui/"
 """The prefix of the pod template annotations that set the `OVERRIDE_KEYS`."""
@@ -19,7 +15,7 @@ _SHORT_KINDS = {"sts": "statefulset", "deploy": "deployment", "rs": "replicaset"
 """The short names that kubectl accepts for these kinds."""
 
 
-class OverrideValue(NamedTuple, Generic[T]):
+class OverrideValue[T](NamedTuple):
     """One overridden value, with a description of where it was set."""
 
     value: T
@@ -63,7 +59,7 @@ class Override(NamedTuple):
 NO_OVERRIDE = Override()
 
 
-def _merge_value(preferred: OverrideValue[T] | None, base: OverrideValue[T] | None) -> OverrideValue[T] | None:
+def _merge_value[T](preferred: OverrideValue[T] | None, base: OverrideValue[T] | None) -> OverrideValue[T] | None:
     if preferred is None or base is None:
         return preferred or base
     if preferred.value == base.value:
@@ -79,7 +75,7 @@ def parse_override(settings: Mapping[str, object], describe_source: Callable[[st
     """
     errors: list[str] = []
 
-    def parse_key(key: str, parse: Callable[[object], T]) -> OverrideValue[T] | None:
+    def parse_key[T](key: str, parse: Callable[[object], T]) -> OverrideValue[T] | None:
         if key not in settings:
             return None
         value = settings[key]

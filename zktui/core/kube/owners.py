@@ -4,8 +4,6 @@ A Deployment creates a new ReplicaSet for each change of its template. Its pods 
 identified by name.
 """
 
-from __future__ import annotations
-
 from zktui.core.kube.objects import TEMPLATE_HASH_LABELS, OwnerReference, Pod
 
 BARE_POD_KIND = "Pod"

@@ -4,8 +4,6 @@ The rules follow pods/eviction (registry/core/pod/storage) in Kubernetes 1.31 an
 replies that were observed on 1.37.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable
 

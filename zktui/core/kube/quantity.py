@@ -1,7 +1,5 @@
 """Parses and canonicalizes quantities such as `500m` and `1Gi`, like apimachinery's resource.Quantity."""
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 

@@ -1,7 +1,5 @@
 """A pod's resource requests by container, and their sum as the scheduler computes it."""
 
-from __future__ import annotations
-
 import enum
 from collections import defaultdict
 

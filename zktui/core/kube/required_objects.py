@@ -1,7 +1,5 @@
 """The ConfigMaps and Secrets without which the kubelet does not start a pod."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple, cast
 

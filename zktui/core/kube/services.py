@@ -1,7 +1,5 @@
 """Decodes Services, and follows them to pods."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.kube.labels import NO_LABELS, Labels

@@ -4,8 +4,6 @@ A value that is missing or of another type gives a default, never an error. The 
 typed in `objects`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import cast

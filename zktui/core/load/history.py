@@ -1,7 +1,5 @@
 """An ensemble's load over the last hour, with the elections and restarts that were seen in that time."""
 
-from __future__ import annotations
-
 import enum
 import math
 from collections import defaultdict, deque

@@ -1,7 +1,5 @@
 """Turns the differences between one server's counters into its current load."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Mapping

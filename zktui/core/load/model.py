@@ -1,7 +1,5 @@
 """The figures that describe a load. Rates are per second, times in milliseconds, and None is unknown."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """What one server has reported lately: its counters, and how long its polls took."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Well-known errors, as ZooKeeper 3.4 to 3.9 word them, with advice. It accompanies a quote, and never replaces it."""
 
-from __future__ import annotations
-
 import re
 
 from msgspec import Struct

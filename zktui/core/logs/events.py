@@ -1,7 +1,5 @@
 """Groups log lines into events. An event is a message of one or more lines, including its stack trace."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Reduces the events of one container's log to the lines that are worth quoting."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import dropwhile, pairwise

@@ -1,7 +1,5 @@
 """Turns the structured fields of a JSON log event into the text that a pattern layout would have written."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import cast

@@ -1,7 +1,5 @@
 """A bounded buffer of merged log lines, which keeps the newest lines and counts the dropped ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import repeat
 

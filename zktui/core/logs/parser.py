@@ -3,8 +3,6 @@
 Log content is untrusted, so every pattern here runs in linear time.
 """
 
-from __future__ import annotations
-
 import enum
 import json
 import re
@@ -220,7 +218,7 @@ def _parse_json(text: str) -> ParsedLine | None:
         return None
     try:
         document = cast("dict[str, object]", json.loads(text))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
     fields = dict[str, str]()

@@ -1,7 +1,5 @@
 """Recognizes the events that only log a poll by a probe or by zktui."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Sequence

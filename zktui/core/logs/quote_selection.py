@@ -1,7 +1,5 @@
 """Selects what to quote from the log of a member that is down: its last error, or else its last lines."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

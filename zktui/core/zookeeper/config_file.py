@@ -1,7 +1,5 @@
 """Reads a zoo.cfg in a container without its secrets, which therefore never leave the pod."""
 
-from __future__ import annotations
-
 from zktui.util.java_properties import parse_properties
 
 HIDDEN_VALUE = "(hidden)"

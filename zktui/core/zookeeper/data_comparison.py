@@ -10,8 +10,6 @@ disagreement means nothing, and one agreement ends the comparison of a member. A
 A comparison cannot tell which member is right.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple

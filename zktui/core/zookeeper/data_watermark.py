@@ -1,7 +1,5 @@
 """Detects that a server came back with less data than it had, where no other voter could restore it."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.zookeeper.types import MemberReport, Zxid

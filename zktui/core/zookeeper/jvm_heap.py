@@ -1,7 +1,5 @@
 """Reads a server's maximum JVM heap size from its command line and environment."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from decimal import Decimal

@@ -5,8 +5,6 @@ that a leader exists. If every other voter then reports that it follows, or is n
 the leader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from zktui.core.kube.objects import Pod

@@ -5,8 +5,6 @@ respond, and a client that tries it waits for its connect timeout. A container d
 environment variable, so each running pod can be judged without reading its scripts.
 """
 
-from __future__ import annotations
-
 import re
 
 from zktui.core.kube.objects import Container, Pod

@@ -1,7 +1,5 @@
 """A quote from a member's log, as every front end shows it."""
 
-from __future__ import annotations
-
 import enum
 import re
 from collections.abc import Iterable, Iterator

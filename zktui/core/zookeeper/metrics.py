@@ -1,7 +1,5 @@
 """The counters that a server keeps of its work and of its clients."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 

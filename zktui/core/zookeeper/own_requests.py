@@ -1,7 +1,5 @@
 """Counts the requests that zktui sends to each client port, so that they are not mistaken for the clients' load."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time

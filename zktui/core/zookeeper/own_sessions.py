@@ -1,7 +1,5 @@
 """Tracks the ZooKeeper sessions that zktui opened, so that they are not mistaken for client sessions."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable

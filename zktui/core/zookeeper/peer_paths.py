@@ -1,7 +1,5 @@
 """The network paths between voters that an election needs, and which of them link two voters."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial

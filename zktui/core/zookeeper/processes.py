@@ -3,8 +3,6 @@
 A command line can hold a password in any form, so only the arguments that zktui evaluates leave the pod.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ Both are decided from the members' own replies, under the voter view of each mem
 under "Member state" and "Quorum", and `core.zookeeper.quorum_reason` words their results.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Collection, Mapping, Sequence
 

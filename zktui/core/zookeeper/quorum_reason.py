@@ -1,7 +1,5 @@
 """The reasons that the rules in `core.zookeeper.quorum` give, and their wording."""
 
-from __future__ import annotations
-
 import enum
 
 from msgspec import Struct

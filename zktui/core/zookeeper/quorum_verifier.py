@@ -5,8 +5,6 @@ weight, each with more than half of its own weight. Weights without groups have 
 and later versions fail to start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 
 from msgspec import Struct

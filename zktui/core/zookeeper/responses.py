@@ -1,7 +1,5 @@
 """What a member's last response shows about its part in an election."""
 
-from __future__ import annotations
-
 from zktui.core.zookeeper.types import Member, ServerMode
 
 

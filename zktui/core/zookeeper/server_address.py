@@ -1,7 +1,5 @@
 """Normalizes the host of a server line, and matches it against pods."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Collection
 from functools import lru_cache

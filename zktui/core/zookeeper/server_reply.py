@@ -1,7 +1,5 @@
 """A server's own reply to a four-letter word, for display."""
 
-from __future__ import annotations
-
 import enum
 
 from msgspec import Struct

@@ -4,8 +4,6 @@ Such a server was started before the ensemble grew. It accepts writes that no ot
 that does not serve. A restart makes it join the ensemble, which discards its data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from zktui.core.kube.objects import Pod

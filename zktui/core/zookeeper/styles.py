@@ -1,7 +1,5 @@
 """The emphasis of roles and of a quorum's state, which the commands and the UI share."""
 
-from __future__ import annotations
-
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.util.document import TextStyle

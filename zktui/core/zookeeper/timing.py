@@ -4,8 +4,6 @@ tickTime defaults to 3000 ms (ZooKeeperServer.DEFAULT_TICK_TIME). An ensemble mu
 defaults here come from ZooKeeper's sample configuration.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -4,8 +4,6 @@ Fields named `at` are monotonic seconds on the program's clock. They are taken w
 of evidence includes the time that the reply took.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple

@@ -4,8 +4,6 @@ It is the tutorial's sanity test (`create /hello world` on one member, `get /hel
 once.
 """
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.zookeeper.types import Zxid

@@ -1,7 +1,5 @@
 """Authorization and the self-subject reviews. Everything is allowed unless it was explicitly denied."""
 
-from __future__ import annotations
-
 from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.storage import errors
 from zktui.demo.storage.errors import ApiError

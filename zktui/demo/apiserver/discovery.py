@@ -1,7 +1,5 @@
 """API discovery of groups, versions and resources, in the legacy and the aggregated format."""
 
-from __future__ import annotations
-
 from zktui.demo.storage.resources import Resource, group_resources
 from zktui.demo.storage.unstructured import JsonObject
 

@@ -4,8 +4,6 @@ The checks follow Kubernetes' eviction REST storage, in the same order: pods tha
 unready pods, and the PDB's status. Preconditions are checked only at the deletion, after the PDB was decremented.
 """
 
-from __future__ import annotations
-
 from zktui.demo.apiserver.request_info import DeleteOptions
 from zktui.demo.storage import errors
 from zktui.demo.storage.deletion import check_preconditions

@@ -4,8 +4,6 @@ Apart from status codes, handlers are independent of HTTP. They take a `RequestI
 `RestResponse` or raise an `ApiError`.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Validation of `metav1.ListOptions` for lists and watches: option combinations (422) and the resourceVersion."""
 
-from __future__ import annotations
-
 from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.storage import errors
 from zktui.demo.storage.errors import FieldCause, forbid_field

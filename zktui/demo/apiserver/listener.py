@@ -1,7 +1,5 @@
 """A loopback listening socket that can close every connection it has accepted."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from contextlib import suppress

@@ -5,8 +5,6 @@ reads the schemas. Fields have no descriptions, because the type table has none.
 object is a List, a kind that no server defines. It accepts the List if the document has no definitions.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from zktui.demo.storage import schema

@@ -5,8 +5,6 @@ number: 0 for stdin, 1 for stdout, 2 for stderr, 3 for the final Status and 4 fo
 closes the channel named by the next byte.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """The `pods/log` subresource: parses the log options and streams the log from the kubelet."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncGenerator, AsyncIterator

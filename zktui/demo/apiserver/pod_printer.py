@@ -1,7 +1,5 @@
 """The STATUS, RESTARTS and READINESS GATES columns of a pod, computed as in Kubernetes' pod printer."""
 
-from __future__ import annotations
-
 from zktui.demo.storage.times import format_age
 from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, is_ready, is_terminating
 

@@ -10,8 +10,6 @@ kubectl opens a pair of SPDY streams, for data and for errors, for each connecti
 WebSocket messages or, as before kubectl 1.31, runs directly on the connection.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

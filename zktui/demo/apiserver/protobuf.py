@@ -4,8 +4,6 @@ The envelope is the magic number followed by a `runtime.Unknown`. Field numbers 
 the Kubernetes API. Responses are always JSON, which every client accepts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

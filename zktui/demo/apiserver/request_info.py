@@ -1,7 +1,5 @@
 """Request parsing as in Kubernetes: the verb, resource, options, body and response format."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field
 from typing import Any, cast

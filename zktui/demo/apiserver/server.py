@@ -1,7 +1,5 @@
 """The demo API server, which serves one `ObjectStore` and one kubelet over HTTPS on loopback."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import secrets

@@ -4,8 +4,6 @@ It implements only the features that such clients use: client-initiated streams,
 Like moby/spdystream, the library in kubectl, it has no flow control.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable

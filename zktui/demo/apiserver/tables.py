@@ -3,8 +3,6 @@
 The names, order and contents of the columns match Kubernetes' printers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The warnings that the API server returns in the `Warning` header (RFC 7234, code 299)."""
 
-from __future__ import annotations
-
 from zktui.demo.storage.pod_security import get_pod_security_warnings
 from zktui.demo.storage.resources import Resource
 from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_name

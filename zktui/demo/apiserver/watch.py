@@ -4,8 +4,6 @@ As with the real watch cache, an expired version is reported by an ERROR event i
 stops matching the selectors is reported as DELETED.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

@@ -1,7 +1,5 @@
 """The create, update, patch and apply verbs, which decode and check a request's body before storing it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, replace
 from typing import Any, cast

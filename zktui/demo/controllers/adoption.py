@@ -4,8 +4,6 @@ Kubernetes' controllers do this with their ControllerRefManager (claimPods and t
 `--cascade=orphan`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from zktui.demo.controllers.revisions import CONTROLLER_REVISIONS

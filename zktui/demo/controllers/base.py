@@ -1,7 +1,5 @@
 """The base class of the controllers, which reconcile the whole store after every relevant change."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -4,8 +4,6 @@ Apply such a pod as its operator would create it, with the set as its controller
 under the same name for as long as its namespace exists. Removing the owner reference stops that.
 """
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller

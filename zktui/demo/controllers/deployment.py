@@ -3,8 +3,6 @@
 The arithmetic follows Kubernetes' deployment controller (`util.NewRSNewReplicas`, `reconcileOldReplicaSets`).
 """
 
-from __future__ import annotations
-
 import copy
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """The disruption controller, which computes the status of PDBs with Kubernetes' arithmetic."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import ClassVar
 

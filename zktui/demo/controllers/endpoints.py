@@ -1,7 +1,5 @@
 """The controller that publishes each Service's pods as Endpoints and EndpointSlices."""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 from zktui.demo.controllers.base import Controller

@@ -1,7 +1,5 @@
 """Generic ephemeral volumes: each gets a PVC that its pod owns, so that the two are deleted together."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller, build_controller_ref

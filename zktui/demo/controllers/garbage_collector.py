@@ -1,7 +1,5 @@
 """Garbage collection of objects without a live owner, and creation of each namespace's default ServiceAccount."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller

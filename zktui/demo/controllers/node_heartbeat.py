@@ -1,7 +1,5 @@
 """Node registration, boots, heartbeats, and the taint for cordoned nodes."""
 
-from __future__ import annotations
-
 import platform
 import re
 import uuid

@@ -1,7 +1,5 @@
 """Handling of nodes whose kubelet stops sending heartbeats: mark them Unknown, taint them and evict their pods."""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 from zktui.demo.controllers.base import Controller

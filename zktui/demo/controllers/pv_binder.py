@@ -1,7 +1,5 @@
 """Dynamic provisioning: each PVC gets a volume that every node can reach, which is deleted with the PVC."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """The ReplicaSet controller, which keeps the desired number of pods and gives each a new name."""
 
-from __future__ import annotations
-
 import copy
 from datetime import UTC, datetime
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """ControllerRevisions, which hold a StatefulSet's template history for `kubectl rollout history` and `undo`."""
 
-from __future__ import annotations
-
 import copy
 import hashlib
 import json

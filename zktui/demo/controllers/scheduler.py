@@ -1,7 +1,5 @@
 """The scheduler, which binds pods to nodes or reports in kube-scheduler's wording why no node fits."""
 
-from __future__ import annotations
-
 from collections import Counter
 from decimal import Decimal
 from typing import ClassVar, NamedTuple

@@ -1,7 +1,5 @@
 """The scheduler's filters, which explain why a node cannot run a pod in the wording of Kubernetes' plugins."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence, Set
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The scores of kube-scheduler's InterPodAffinity and PodTopologySpread plugins, which have the same weight."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator

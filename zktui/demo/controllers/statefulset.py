@@ -9,8 +9,6 @@ Under `whenDeleted: Delete` the StatefulSet owns the PVCs, and under `whenScaled
 The garbage collector then deletes them.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Container, Mapping
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """A running container, as seen by the commands that are executed in it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -4,8 +4,6 @@
 parent, a passwd file, argv[0], the program, and the program's arguments.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import signal

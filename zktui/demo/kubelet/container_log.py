@@ -1,7 +1,5 @@
 """Container logs, stored as a kubelet stores them: in size-limited files, with a timestamp on each line."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import io

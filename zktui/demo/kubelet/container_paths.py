@@ -4,8 +4,6 @@ The demo's servers run on the host's file system, so `conf` and the AdminServer 
 exist in the pod.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterable

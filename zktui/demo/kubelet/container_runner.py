@@ -1,7 +1,5 @@
 """The lifecycle of one container: start, probes, restarts with back-off, stop, and its containerStatus."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -6,8 +6,6 @@ processes. Without namespaces, they are emulated too. `zkCli.sh` is ZooKeeper's 
 in a container that lacks the program. User input is never run by the host's shell.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import posixpath

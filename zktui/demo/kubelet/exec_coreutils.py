@@ -3,8 +3,6 @@
 The output matches Debian's coreutils, procps and glibc, on which the official image is based.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

@@ -4,8 +4,6 @@ Each program supports only a few options, and sees only the container's own file
 `/proc/self/mountinfo`. Input and output have one character for each byte.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import getopt
 import re

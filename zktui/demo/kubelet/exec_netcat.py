@@ -3,8 +3,6 @@
 `printf` may replace `echo`. bash's `/dev/tcp` is emulated here too. Other scripts are run by `exec_shell.py`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shlex
@@ -124,7 +122,7 @@ async def run_socket_test(container: RunningContainer, args: list[str]) -> Comma
             writer.close()
     except TimeoutError:
         return CommandResult(exit_code=124)
-    except (OSError, OverflowError):
+    except OSError, OverflowError:
         return CommandResult(
             stderr=f"{protocol}: connect: Connection refused\n{path}: Connection refused\n", exit_code=1
         )

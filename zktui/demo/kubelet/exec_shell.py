@@ -5,8 +5,6 @@ globs, and the redirections `>&2`, `2>&1` and `2>/dev/null`. Variables have lowe
 `name=$(...)`, and are expanded only in double quotes. It cannot write files. No two commands run at the same time.
 """
 
-from __future__ import annotations
-
 import glob
 import re
 from collections.abc import Awaitable, Callable, Sequence

@@ -5,8 +5,6 @@ disappear at once and are not recreated. Nodes without a loopback address are ta
 are scheduled elsewhere.
 """
 
-from __future__ import annotations
-
 from zktui.demo.kubelet.network import MAX_ADDRESSABLE_NODES
 from zktui.demo.kubelet.pod_status import KUBELET_CONDITION_TYPES
 from zktui.demo.name_schemes import NameScheme

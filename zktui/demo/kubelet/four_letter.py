@@ -1,7 +1,5 @@
 """A minimal client for ZooKeeper's four-letter words, with which probes in a container query their server."""
 
-from __future__ import annotations
-
 import asyncio
 
 SERVING_MODES = ("leader", "follower", "observer", "standalone")

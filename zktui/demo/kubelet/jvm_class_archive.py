@@ -4,8 +4,6 @@ Java 13 and later can write such an archive when a program exits. It is created 
 JVM validates the archive, and loads classes normally if Java or the jars have changed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import socket
 import subprocess
@@ -30,7 +28,7 @@ def get_cds_flags(java: Path, classpath: str, cache_dir: Path) -> tuple[str, ...
     if not archive.exists():
         try:
             _create_archive(java, classpath, archive)
-        except (OSError, subprocess.SubprocessError):
+        except OSError, subprocess.SubprocessError:
             return ()
     return (f"-XX:SharedArchiveFile={archive}", *QUIET_CDS_FLAGS) if archive.stat().st_size else ()
 

@@ -1,7 +1,5 @@
 """One kubelet for all nodes, which runs the scheduled pods and serves logs, exec and port-forward."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Callable

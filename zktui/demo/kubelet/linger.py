@@ -4,8 +4,6 @@ The start script of `manifests/zookeeper.yaml` does this if ZK_LINGER_SECONDS is
 container that only waits.
 """
 
-from __future__ import annotations
-
 import re
 
 from zktui.demo.kubelet.volumes import PodFileSystem

@@ -5,8 +5,6 @@ therefore listen on their real ports (2181, 2888, 3888, 8080), and several demo 
 resolves names with its own hosts file (`-Djdk.net.hosts.file`), which Java rereads on every lookup.
 """
 
-from __future__ import annotations
-
 import errno
 import random
 import socket

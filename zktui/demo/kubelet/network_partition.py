@@ -4,8 +4,6 @@ On Linux, a process can duplicate a child's sockets with `pidfd_getfd` and shut 
 Connections to this process remain, because it acts as the kubelet, which reaches a pod from inside its network.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import errno

@@ -1,7 +1,5 @@
 """Pure functions that compute a pod's status from its containers' states, as the kubelet does."""
 
-from __future__ import annotations
-
 from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import JsonObject, find_condition, get_list, get_map
 

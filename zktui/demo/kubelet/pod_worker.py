@@ -1,7 +1,5 @@
 """The lifecycle of one pod on its node, from its binding until its last container has exited."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from pathlib import Path

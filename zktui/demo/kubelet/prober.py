@@ -1,7 +1,5 @@
 """Startup, readiness and liveness probes, following the rules of the kubelet's prober."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any

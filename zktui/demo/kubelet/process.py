@@ -4,8 +4,6 @@ On Linux, the kernel kills a child when its parent dies for any reason (`PR_SET_
 watchdog process reads PIDs from a pipe, and kills those that are still registered when the pipe closes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ctypes

@@ -4,8 +4,6 @@ Every method may raise an `ApiError` (unknown pod or container, or container not
 response. `dial` raises `OSError` if nothing listens on the port.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import dataclass

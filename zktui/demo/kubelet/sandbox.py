@@ -6,8 +6,6 @@ kernel kills everything in them when their PID 1 exits. The network and the file
 `network.py` and `volumes.py`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex

@@ -1,7 +1,5 @@
 """A pod's volumes and files, and the mapping from container paths to host paths."""
 
-from __future__ import annotations
-
 import base64
 import shutil
 from pathlib import Path, PurePosixPath

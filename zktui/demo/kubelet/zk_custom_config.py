@@ -16,8 +16,6 @@ localhost (`clientPortAddress={ip}`) refuses port-forwards. Certificates that zo
 generated at startup (see `zk_tls.py`).
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

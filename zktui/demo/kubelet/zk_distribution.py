@@ -4,8 +4,6 @@ The search order is `ZOOKEEPER_HOME` (an Apache release), a system package, and 
 An empty cache is filled with `mvn`. Nothing else is downloaded.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
@@ -169,7 +167,7 @@ def read_jar_version(jar: Path) -> str | None:
             if "org/apache/zookeeper/server/quorum/QuorumPeerMain.class" not in archive.namelist():
                 return None
             manifest = archive.read("META-INF/MANIFEST.MF").decode("utf-8", "replace")
-    except (OSError, KeyError, zipfile.BadZipFile):
+    except OSError, KeyError, zipfile.BadZipFile:
         return None
     match = re.search(r"^(?:Implementation|Bundle)-Version: *(\d+\.\d+\.\d+)", manifest, re.MULTILINE)
     match = match or re.search(r"-(\d+\.\d+\.\d+)", jar.name)

@@ -4,8 +4,6 @@ The command is the Kubernetes tutorial's `start-zookeeper --servers=3 --data_dir
 module writes the files that the script would write, using the pod's own directories and address.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ its server starts, all from one CA. They are written as PEM to the paths in zoo.
 a real cluster, a key store that is copied out of a container works as a client certificate.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from pathlib import Path
 

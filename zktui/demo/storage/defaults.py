@@ -4,8 +4,6 @@ Clients rely on some of them: `kubectl rollout status` rejects a StatefulSet wit
 describe` prints the defaults of probes. Only the fields that a client or a demo controller reads are set.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable
 

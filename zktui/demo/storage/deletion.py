@@ -1,7 +1,5 @@
 """The deletion rules that need no store: preconditions, grace periods and the deletion metadata."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 

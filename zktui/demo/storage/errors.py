@@ -4,8 +4,6 @@ Constructors and messages follow `k8s.io/apimachinery/pkg/api/errors`. Clients s
 `details`, and users read `message`.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from zktui.demo.storage.unstructured import JsonObject

@@ -1,7 +1,5 @@
 """The recording of core/v1 Events, which `kubectl describe` shows."""
 
-from __future__ import annotations
-
 import time
 from collections import OrderedDict
 

@@ -5,12 +5,10 @@ its configuration specifies (Apply). Applying a different value to another manag
 A field that a manager no longer applies is removed, unless another manager owns it. The status has its own managers.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Iterable
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from zktui.demo.storage import schema
 from zktui.demo.storage.errors import ApiError
@@ -61,7 +59,7 @@ LAST_APPLIED_ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
 BEFORE_FIRST_APPLY_MANAGER = FieldManager("before-first-apply")
 """The manager that is given the existing fields of an unmanaged object on its first apply."""
 
-ManagedFields: TypeAlias = dict[FieldManager, set[FieldPath]]
+type ManagedFields = dict[FieldManager, set[FieldPath]]
 
 
 def decode_managed_fields(obj: JsonObject) -> ManagedFields:
@@ -175,7 +173,7 @@ def _find_client_side_fields(resource: Resource, live: JsonObject) -> set[FieldP
         type_def = schema.get_resource_type(resource)
         applied = flatten_fields(config, type_def)
         current = flatten_fields(live, type_def)
-    except (ValueError, AttributeError, TypeError):
+    except ValueError, AttributeError, TypeError:
         return set()  # the annotation may hold anything
     return {path for path, value in applied.items() if path in current and current[path] == value}
 

@@ -4,18 +4,16 @@ A path is a tuple of elements. `f:spec` is a field or a map key, `k:{"name":"zk"
 keys, and `v:"x"` is an item of a set. An atomic value counts as one field, whatever it contains.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Iterable, Iterator
-from typing import Any, TypeAlias, cast
+from typing import Any, cast
 
 from zktui.demo.storage.schema import SchemaType, get_field_type
 from zktui.demo.storage.unstructured import JsonObject
 
-FieldPath: TypeAlias = tuple[str, ...]
-ITEM_PRESENT = object()
+type FieldPath = tuple[str, ...]
+ITEM_PRESENT = sentinel("ITEM_PRESENT")
 """The placeholder value for the path of a list item, which only records that the item exists."""
 
 

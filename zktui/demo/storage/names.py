@@ -1,7 +1,5 @@
 """Generated names and pod ordinals."""
 
-from __future__ import annotations
-
 import re
 import secrets
 

@@ -1,7 +1,5 @@
 """The patch types: JSON Patch (RFC 6902), JSON Merge Patch (RFC 7386) and strategic merge patch."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any, cast
 

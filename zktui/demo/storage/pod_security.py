@@ -1,7 +1,5 @@
 """A subset of Pod Security admission: the controls that ZooKeeper manifests commonly violate."""
 
-from __future__ import annotations
-
 from zktui.demo.storage import errors
 from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_map, get_name
 

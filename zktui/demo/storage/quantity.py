@@ -1,7 +1,5 @@
 """Resource quantities as the API server stores them, and values that are a count or a percentage."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The table of resources that the demo API server serves."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 ALL_VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")

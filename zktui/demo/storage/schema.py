@@ -12,8 +12,6 @@
 - `{T}`: a map from strings to T
 """
 
-from __future__ import annotations
-
 import importlib.resources
 from collections.abc import Iterator
 from dataclasses import dataclass, field

@@ -10,8 +10,6 @@ consecutive integers, so that the history can be indexed by position.
 This module also handles the dependents of a deleted owner, under the Orphan and Foreground propagation policies.
 """
 
-from __future__ import annotations
-
 import copy
 import uuid
 from collections.abc import AsyncGenerator, Callable, Mapping
@@ -151,7 +149,7 @@ class ObjectStore:
 
     async def subscribe(
         self, resource: str, namespace: str | None = None, since_rv: int | None = None
-    ) -> AsyncGenerator[StoreChange, None]:
+    ) -> AsyncGenerator[StoreChange]:
         """Yield the changes of one resource after the version `since_rv`, or from now on if that is None.
 
         Raise a 410 if `since_rv`, or the position of a slow reader, is older than the history.

@@ -1,7 +1,5 @@
 """Timestamps in Kubernetes' formats, and durations as `kubectl get` prints them."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 SECOND = 1

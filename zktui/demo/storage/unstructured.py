@@ -1,10 +1,8 @@
 """Accessors for Kubernetes objects as decoded JSON, in which any part may be absent or null."""
 
-from __future__ import annotations
+from typing import Any
 
-from typing import Any, TypeAlias
-
-JsonObject: TypeAlias = dict[str, Any]
+type JsonObject = dict[str, Any]
 """A Kubernetes object, or a part of one."""
 
 

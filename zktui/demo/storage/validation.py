@@ -1,7 +1,5 @@
 """Validation of objects (422), limited to the errors that users of the demo cluster can run into."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """The store's change history, which serves watches and consistent lists and notifies listeners."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, Callable
@@ -95,7 +93,7 @@ class WatchHistory:
             self._waiters.discard(waiter)
         return self.list_changes_after(version)
 
-    async def subscribe(self, version: int) -> AsyncGenerator[StoreChange, None]:
+    async def subscribe(self, version: int) -> AsyncGenerator[StoreChange]:
         """Yield every change after `version`, indefinitely. Raise a 410 as `list_changes_after` does."""
         while True:
             for change in await self.wait_for_changes(version):

@@ -3,8 +3,6 @@
 A pod sets only the ephemeral znode that its own session created, so it overwrites nothing in a `--keep` directory.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import time

@@ -1,7 +1,5 @@
 """Deploys the client pods, and keeps a session for each one that runs."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import time

@@ -1,7 +1,5 @@
 """The ZooKeeper session of one client pod, which connects from that pod's address."""
 
-from __future__ import annotations
-
 import logging
 import random
 import socket

@@ -1,7 +1,5 @@
 """The znodes that an empty demo ensemble starts with: a Kafka cluster's metadata, and a web shop's settings."""
 
-from __future__ import annotations
-
 import json
 
 FEATURES_PATH = "/config/features"

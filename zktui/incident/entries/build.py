@@ -1,7 +1,5 @@
 """Lists the lines of a timeline."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from operator import attrgetter
 

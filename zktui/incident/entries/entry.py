@@ -1,7 +1,5 @@
 """One line of the timeline."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct

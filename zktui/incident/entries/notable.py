@@ -1,7 +1,5 @@
 """Decides which of the events that no start or maintenance has taken are worth a line."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Folds a maintenance into one line for the run, and one for each member that it moved and each of their nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.incident.entries.entry import Entry, RemainingEvents

@@ -1,7 +1,5 @@
 """Folds each ordinary start of a member into one line."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from zktui.incident.entries.entry import Entry, RemainingEvents

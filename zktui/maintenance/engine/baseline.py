@@ -1,7 +1,5 @@
 """Records what the node checks compare with: each node's baseline, its agents' uptime, and the deleted nodes."""
 
-from __future__ import annotations
-
 import math
 
 from zktui.core.kube.objects import Node, Pod

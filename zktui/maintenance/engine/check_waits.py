@@ -1,7 +1,5 @@
 """The waits for the node checks. Each `wait_*` function returns True while the run must not take its next step."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import partial
 from typing import assert_never

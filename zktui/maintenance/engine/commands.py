@@ -3,8 +3,6 @@
 Each is acknowledged immediately.
 """
 
-from __future__ import annotations
-
 from zktui.maintenance.engine import check_waits, exec_steps, hold, node_heartbeat, node_work, remediate
 from zktui.maintenance.engine.pause import resume_run
 from zktui.maintenance.engine.sent_evictions import track_sent_evictions

@@ -1,7 +1,5 @@
 """Tracks which cordons are the run's own, and lifts those on nodes whose turn has not come."""
 
-from __future__ import annotations
-
 from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Node
 from zktui.maintenance.engine import lease_renewal

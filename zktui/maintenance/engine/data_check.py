@@ -1,7 +1,5 @@
 """The checks that a member has its data after its move: that of the others, or its own if it is the only copy."""
 
-from __future__ import annotations
-
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks, take_watermark

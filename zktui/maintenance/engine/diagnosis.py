@@ -1,7 +1,5 @@
 """Reports the diagnosis of members that do not rejoin, in the journal and in the pod's note."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

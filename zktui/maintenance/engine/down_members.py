@@ -4,8 +4,6 @@ The node's maintenance needs only the others' quorum. The run still gives the ne
 have been the cause. After that, the member counts like any other that is down, in every check of the next eviction.
 """
 
-from __future__ import annotations
-
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.engine.unplanned import add_unplanned
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind

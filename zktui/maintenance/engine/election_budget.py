@@ -4,8 +4,6 @@ A run may wait a long time before it reaches a node. A user who approved a plan 
 with an election.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from zktui.core.interfaces import Reply, Success

@@ -1,7 +1,5 @@
 """The order of the current node's drain, and the eviction of its ZooKeeper servers, each through its gates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from zktui.core.interfaces import EvictionReceipt, Reply

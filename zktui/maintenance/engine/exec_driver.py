@@ -1,7 +1,5 @@
 """Carries out the effects of --exec for the `Engine`, and keeps the command's latest output for its readers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

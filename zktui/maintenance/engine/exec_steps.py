@@ -1,7 +1,5 @@
 """The state machine's steps for the --exec command: starting it, taking its result, and stopping it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Node, Pod

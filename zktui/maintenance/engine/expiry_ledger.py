@@ -9,8 +9,6 @@ left out for each of those, from the time at which it is due. A request for a se
 left one too. An expiry at that time is counted, but marked as possibly zktui's.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 from collections.abc import Collection, Iterable, Mapping

@@ -1,7 +1,5 @@
 """Ending a run: waiting for its ensembles, recording its outcome, and releasing its Leases."""
 
-from __future__ import annotations
-
 import json
 
 from zktui.core.interfaces import Rejection, Reply, Success

@@ -3,8 +3,6 @@
 This is the only uncordon that nobody asked for. It is safe only while nobody can be working on the node.
 """
 
-from __future__ import annotations
-
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.peer_paths import list_failures
 from zktui.core.zookeeper.quorum import QuorumHealth

@@ -1,7 +1,5 @@
 """The HOLD step of a drained node: the work of --exec and --until, if there is any, and then the hold itself."""
 
-from __future__ import annotations
-
 from zktui.maintenance.engine import node_health, node_work
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.options import NO_HOLD, HoldKind, Until

@@ -1,7 +1,5 @@
 """The Kubernetes Events that a run writes on the objects that it changes, for `kubectl describe` to show."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.interfaces import EventSpec

@@ -5,11 +5,8 @@ continue. The same request writes the run's state, so that the Lease announces e
 evictions of a node's ordinary pods count as one change.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
-from typing import TypeVar
 
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
@@ -33,8 +30,6 @@ from zktui.maintenance.state.run_history import archive_previous_run
 from zktui.maintenance.state.run_state import ForbiddenPeriod, StepContext
 from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
-
-T = TypeVar("T")
 
 RETRY_DELAY = 1.0
 """Seconds before the next attempt after a rejection or a lost reply."""
@@ -292,7 +287,7 @@ def _forget_lease(ctx: StepContext, namespace: str) -> None:
     )
 
 
-def _omit(by_namespace: Mapping[str, T], namespace: str) -> dict[str, T]:
+def _omit[T](by_namespace: Mapping[str, T], namespace: str) -> dict[str, T]:
     return {other: value for other, value in by_namespace.items() if other != namespace}
 
 

@@ -1,9 +1,6 @@
 """Cordoning or uncordoning of one node on a key press, outside a run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
-from typing import TypeVar
 
 from zktui.core.advice import command_hints
 from zktui.core.interfaces import Clock, KubeClient, Rejection, Reply, Success
@@ -14,8 +11,6 @@ from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.state.journal import Journal
 from zktui.maintenance.state.lease import describe_holder
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations, get_cordon_run_id, may_have_run_cordon
-
-T = TypeVar("T")
 
 
 async def set_cordon(
@@ -96,7 +91,7 @@ async def _require_leases_free(cluster: KubeClient, namespaces: Iterable[str]) -
             )
 
 
-def _unwrap(reply: Reply[T], failure_message: str) -> T:
+def _unwrap[T](reply: Reply[T], failure_message: str) -> T:
     if isinstance(reply, Success):
         return reply.value
     reason = reply.message if isinstance(reply, Rejection) else reply.error

@@ -4,8 +4,6 @@ Longhorn, for example, keeps a closed PDB on its storage pod until the node's vo
 shape never open, so a member that fits on no other node goes first only if its node can be given back.
 """
 
-from __future__ import annotations
-
 from zktui.maintenance.engine import give_back
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.unplanned_pending import fits_elsewhere

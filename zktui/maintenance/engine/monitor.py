@@ -3,8 +3,6 @@
 Restarts, rollouts, drills and repairs thus use the same snapshots, gates and rejoin check as a run's state machine.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import Protocol

@@ -4,8 +4,6 @@ Until the member has rejoined, its old node is protected from autoscalers and is
 member does not rejoin in time, `give_back` uncordons that node.
 """
 
-from __future__ import annotations
-
 from zktui.maintenance.engine.finish import has_timed_out
 from zktui.maintenance.model.options import NEW_NODE_TIMEOUT
 from zktui.maintenance.model.run import PodRun, PodStep

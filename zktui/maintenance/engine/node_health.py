@@ -1,7 +1,5 @@
 """Tracks a drained node's readiness, boot ID and versions, for the live view and for the report."""
 
-from __future__ import annotations
-
 from zktui.maintenance.model.node_work import NodeHealth, describe_node
 from zktui.maintenance.model.run import JournalKind, JsonValue, NodeStep
 from zktui.maintenance.state.lease_format import node_info_to_json

@@ -4,8 +4,6 @@ A powered-off node still reads Ready for up to 50 s. The kubelet's Lease is bett
 change after the hold has ended. Clocks are never compared for that.
 """
 
-from __future__ import annotations
-
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.engine.finish import fail_on_timeout

@@ -1,7 +1,5 @@
 """The handlers for the steps of the current node. Each is called with a fresh snapshot and no effect in flight."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from zktui.core.advice import command_hints

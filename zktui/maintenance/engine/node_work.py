@@ -1,7 +1,5 @@
 """The work on a drained node: first --exec, then --until, and the user's choices if either does not succeed."""
 
-from __future__ import annotations
-
 from zktui.maintenance.engine import check_waits, exec_steps, lease_renewal, until
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pause import on_foreign_uncordon

@@ -1,7 +1,5 @@
 """Updates of the run from a fresh snapshot: deleted pods, rejoined members, leaders and PDB status."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from zktui.core.kube.objects import DisruptionBudget, Node, Pod, PodKey

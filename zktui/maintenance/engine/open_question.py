@@ -3,8 +3,6 @@
 This is not a pause. The Lease is renewed, evicted pods are followed, and nodes are uncordoned or given back.
 """
 
-from __future__ import annotations
-
 from zktui.maintenance.state.run_state import StepContext
 from zktui.maintenance.state.waits import Awaited, WaitKey
 

@@ -3,8 +3,6 @@
 Operators such as Strimzi's Drain Cleaner and KubeVirt move a pod only when they see a request for its eviction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from zktui.core.interfaces import EvictionReceipt, Reply

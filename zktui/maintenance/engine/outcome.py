@@ -1,7 +1,5 @@
 """Derives the outcome of a run from its state."""
 
-from __future__ import annotations
-
 from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.maintenance.engine import protection
 from zktui.maintenance.model.node_checks import CheckStatus

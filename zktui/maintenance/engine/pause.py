@@ -1,7 +1,5 @@
 """Pausing a run, and ending the pause. Without a terminal, it ends when its cause is gone or --timeout expires."""
 
-from __future__ import annotations
-
 from zktui.maintenance.engine import election_budget
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pod_list import NOT_EVICTABLE_CODE, PodListing, list_pods

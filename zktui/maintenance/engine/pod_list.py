@@ -4,8 +4,6 @@ As in kubectl drain, which lists after it cordons, this finds pods that arrived 
 from another node. A pod that the review did not list is journaled before it is evicted.
 """
 
-from __future__ import annotations
-
 import enum
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """The delay before the next snapshot, when no new step needs one immediately."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.maintenance.engine import exec_steps, node_work

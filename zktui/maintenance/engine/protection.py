@@ -5,8 +5,6 @@ cordon sets the protection and the uncordon removes it, each in the same request
 need that begins or ends under the cordon, a node that stays cordoned after the run's end, and a resumed run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

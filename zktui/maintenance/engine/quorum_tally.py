@@ -1,7 +1,5 @@
 """Counts the elections, and the time that the quorum spends in each state, over the polls of a rollout or a restart."""
 
-from __future__ import annotations
-
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.util.text import format_duration
 

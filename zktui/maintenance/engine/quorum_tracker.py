@@ -5,8 +5,6 @@ an outage instead of false precision. While quorum is lost or unknown, the journ
 seconds, so that the report of a killed run shows how long that lasted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from zktui.core.advice.crowding import find_crowded_nodes

@@ -3,8 +3,6 @@
 None of this may delay or stop the run. A failure here only becomes a journal line.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

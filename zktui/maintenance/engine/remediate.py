@@ -1,7 +1,5 @@
 """Execution of the remediations that the user requests, both within a run and outside one."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, NoResponse, Rejection, Reply, Success

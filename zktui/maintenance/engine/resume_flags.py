@@ -1,7 +1,5 @@
 """Finds the arguments of `zktui resume` that would end the run's current wait. None of them bypasses a PDB."""
 
-from __future__ import annotations
-
 import math
 
 from zktui.maintenance.engine.pod_list import NOT_EVICTABLE_CODE, ListingError, list_pods

@@ -1,7 +1,5 @@
 """Counts the expired sessions of a run's ensembles, assigns them to its steps, and journals them."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Collection, Sequence

@@ -6,8 +6,6 @@ and wait on an event for changes. All time comes from the `Clock`, so that tests
 A change in the store wakes a waiting run. The store is never the basis of a decision, only a reason to read.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Collection, Hashable, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager

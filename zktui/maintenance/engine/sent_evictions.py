@@ -1,7 +1,5 @@
 """Follows an eviction, of a server or of an ordinary pod, from its request until the pod is deleted."""
 
-from __future__ import annotations
-
 from zktui.core.advice import command_hints
 from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.objects import Pod

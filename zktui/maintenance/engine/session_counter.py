@@ -3,8 +3,6 @@
 The counter comes from `mntr` or the AdminServer. If a server has neither, its log is followed instead.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import re

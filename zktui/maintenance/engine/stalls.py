@@ -1,7 +1,5 @@
 """Applies --timeout to every wait that has no limit of its own, including one that no step knows to be a wait."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 
 from zktui.maintenance.engine import give_back

@@ -6,8 +6,6 @@ uncordon that the user requests may use the last snapshot while that is still va
 ordinary pods counts as one change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import cast
 

@@ -5,8 +5,6 @@ own `srvr` confirms that. If none of the related servers can be queried, for exa
 clients, it must have been Ready for `MIN_READY_SECONDS`, and a note tells the user so.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

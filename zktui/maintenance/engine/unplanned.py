@@ -1,7 +1,5 @@
 """Tracks what happens during a run without the run intending it, so that its output and its outcome name it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 

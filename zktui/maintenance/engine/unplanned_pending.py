@@ -1,7 +1,5 @@
 """The rules for a member that fits only on its own node, although the plan found room for it elsewhere."""
 
-from __future__ import annotations
-
 from zktui.maintenance.model.options import NO_LANDING_CODE, HoldKind
 from zktui.maintenance.model.run import PodRun
 from zktui.maintenance.snapshot.placement import find_placement

@@ -1,7 +1,5 @@
 """The conditions of --until: the node has rebooted, or it has been replaced."""
 
-from __future__ import annotations
-
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.engine.node_heartbeat import count_renewals_since, is_renewal_overdue
 from zktui.maintenance.model.node_checks import WaitReason

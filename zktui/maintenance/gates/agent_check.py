@@ -4,8 +4,6 @@ A container without a readiness probe is Ready whenever it runs, so one read can
 crashes every few seconds. `ready_for` has the seconds for which each pod, by UID, has been Ready with its containers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from zktui.core.kube.objects import Node, Pod, PodSpec

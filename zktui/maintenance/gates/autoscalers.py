@@ -1,7 +1,5 @@
 """The signs by which a node autoscaler shows itself."""
 
-from __future__ import annotations
-
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.object_names import SAVED_AUTOSCALER_ANNOTATION
 

@@ -1,7 +1,5 @@
 """The `capacity` node check: each deleted node has a replacement that can take pods."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from msgspec import Struct

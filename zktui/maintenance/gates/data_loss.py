@@ -4,8 +4,6 @@ Every command that replaces or restarts a member uses this check. Only the pod's
 loss.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from zktui.core.discovery.data_volumes import VolatileDir, VolumeKind, find_volatile_dirs, resolve_data_dirs

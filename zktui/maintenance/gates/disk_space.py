@@ -1,7 +1,5 @@
 """The rule that every voter can write its next snapshot. A member that cannot be inspected does not count."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from zktui.core.inspection.member_storage import Shortage, find_data_size, find_possible_shortage, find_shortage

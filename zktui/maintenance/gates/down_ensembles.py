@@ -1,7 +1,5 @@
 """The way past an ensemble that is already down, so that its crashed servers do not block their nodes for ever."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from zktui.core.kube.objects import Pod

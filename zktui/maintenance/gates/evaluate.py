@@ -4,8 +4,6 @@ The gates need only `srvr`. Evidence older than 2 s counts as unknown, and a gat
 docs/maintenance.md has the rules and their reasons, and each function states its own rule.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec import Struct

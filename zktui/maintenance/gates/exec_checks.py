@@ -1,7 +1,5 @@
 """The checks that must pass on a fresh snapshot right before the --exec command starts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Detection of disruptions by others: their taints, their cordons, and pods that they have marked for disruption."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from zktui.core.kube.objects import Taint

@@ -1,7 +1,5 @@
 """The findings about members with different data, which stop a restart, and about clients that suffer, which warn."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.core.diagnosis.problem import Problem

@@ -3,8 +3,6 @@
 A restart has no overrides. Each risk that a user may take has an `--acknowledge` code instead, in `Gate.code`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from zktui.core.kube.objects import Pod

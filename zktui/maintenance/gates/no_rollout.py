@@ -1,7 +1,5 @@
 """The No rollout gate: the evicted pod is terminated, and is recreated as it was."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.advice import command_hints

@@ -5,8 +5,6 @@ broken never blocks, except on the control plane. A failed read leaves a check u
 `check_*` function returns None if the snapshot's scope lacks what the check needs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Node, PersistentVolume, Pod

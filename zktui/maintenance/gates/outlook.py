@@ -1,7 +1,5 @@
 """What a member waits for if no other node can take it. The review and the Schedulable gate both ask here."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.kube.objects import Node, Pod, PodKey

@@ -1,7 +1,5 @@
 """The rules that, over new connections, the voters that stay up can elect a leader and a member can rejoin it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 

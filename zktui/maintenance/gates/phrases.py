@@ -1,7 +1,5 @@
 """The wording of the Quorum check's results, and the phrases that several gates and steps of a run share."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from zktui.core.advice import command_hints

@@ -1,7 +1,5 @@
 """The rule of the Quorum check, in the order of docs/maintenance.md. `gates.phrases` words its results."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.kube.objects import Pod

@@ -1,7 +1,5 @@
 """Tells which ordinary pods the API server refuses to evict because of a PDB that covers the pod alone."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import DisruptionBudget

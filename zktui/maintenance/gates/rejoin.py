@@ -5,8 +5,6 @@ for the stabilization period, and no comparison shows that its data differs. `tr
 that history, and `has_rejoined` evaluates it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from zktui.core.kube.objects import Pod

@@ -4,8 +4,6 @@ Each is prepared from a fresh snapshot or rejected with a reason. The sources ar
 "Specifying a Disruption Budget" in the Kubernetes documentation. A StatefulSet recreates a PVC together with its pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from zktui.core.diagnosis.budget_limit import LimitField, propose_limit

@@ -1,7 +1,5 @@
 """The findings about what has changed for a member's replacement since the member started."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Pod

@@ -1,7 +1,5 @@
 """The findings about restarting members. Only `--acknowledge` with its own code accepts a STOP among them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from zktui.core.health.model import UNMEASURED

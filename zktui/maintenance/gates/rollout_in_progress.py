@@ -4,8 +4,6 @@ The controller replaces pods without consulting any PDB. It leaves pods below th
 with their existing revision.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.advice import command_hints

@@ -1,7 +1,5 @@
 """The Schedulable gate: a node can take the replacement pod, and the member's data is safe."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.kube.objects import Pod

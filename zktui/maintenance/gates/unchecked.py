@@ -1,7 +1,5 @@
 """The findings about the restart facts that could not be read."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """The stop for members that a Service would hide from their peers for good. See `core.inspection.unready_address`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from zktui.core.advice import command_hints

@@ -1,7 +1,5 @@
 """The `workloads` node check: the owners of the evicted pods have as many Ready pods as before."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from msgspec import Struct

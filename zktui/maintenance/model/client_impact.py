@@ -5,8 +5,6 @@ settings and connected to pod addresses. Those for lingering pods cover both the
 docs/measurements.md has the figures for whole runs.
 """
 
-from __future__ import annotations
-
 import enum
 
 from msgspec import Struct

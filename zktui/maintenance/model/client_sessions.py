@@ -1,7 +1,5 @@
 """What a run or a rollout found out about the sessions of an ensemble's clients. zktui's own are left out."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """Errors that prevent a run from starting. Each message is one sentence for the user, and nothing was changed."""
 
-from __future__ import annotations
-
 READ_ONLY_REASON = "zktui is in read-only mode."
 """The reason that a read-only service gives if its creator supplied none."""
 

@@ -1,7 +1,5 @@
 """Classification of eviction replies. It follows the table in docs/maintenance.md, observed on Kubernetes 1.37."""
 
-from __future__ import annotations
-
 import enum
 import re
 from typing import Any

@@ -5,8 +5,6 @@ StatefulSet then creates a pod of the same name, and so a second server with the
 and write for its full grace period. For other pods, zero means the same as in kubectl.
 """
 
-from __future__ import annotations
-
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict, RemedyKind
 from zktui.util.structs import replace

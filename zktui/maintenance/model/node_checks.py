@@ -3,8 +3,6 @@
 `Baseline`, `PoolRecord` and their parts are stored in the Lease under their field names.
 """
 
-from __future__ import annotations
-
 import enum
 import zlib
 from collections.abc import Collection, Iterable

@@ -1,7 +1,5 @@
 """The state of a drained node: the work of --exec and --until, and the node's health before and after it."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterator
 

@@ -3,8 +3,6 @@
 This module imports nothing else from zktui, because the command line is parsed before anything else is loaded.
 """
 
-from __future__ import annotations
-
 import enum
 import re
 import shlex

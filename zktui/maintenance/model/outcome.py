@@ -1,7 +1,5 @@
 """How a run ended. The last lines, the wizard, the report, `zktui runs` and `zktui where` all show this one outcome."""
 
-from __future__ import annotations
-
 import enum
 from typing import Any
 

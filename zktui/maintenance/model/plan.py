@@ -3,8 +3,6 @@
 Times named `at` and `closed_since` are monotonic seconds.
 """
 
-from __future__ import annotations
-
 import enum
 
 from msgspec import Struct

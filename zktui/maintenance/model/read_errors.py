@@ -1,7 +1,5 @@
 """Failed reads. A failed read means unknown, never empty."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.cache.view import ClusterView, SourceState

@@ -4,8 +4,6 @@ Times named `at` and `since` are monotonic seconds. `timestamp` is seconds since
 `PodStep` and `RunStatus` are stored in Leases and appear in JSON.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The limits and the advice for a pod that may be able to leave a node only after its members."""
 
-from __future__ import annotations
-
 MEMBERS_FIRST_AFTER = 15.0
 """The seconds for which only single-pod PDBs must hold up a drain before the members go first."""
 STRANDED_TIMEOUT = 120.0

@@ -1,7 +1,5 @@
 """The emphasis of a run's events and of its outcome, which the commands and the UI share."""
 
-from __future__ import annotations
-
 from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.util.document import TextStyle
 

@@ -3,8 +3,6 @@
 Their quorum is unknown, so the only possible guarantee is that no two of them are down at once.
 """
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.discovery.detect import detect_server

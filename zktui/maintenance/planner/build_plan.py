@@ -4,8 +4,6 @@ The run is simulated on the review's snapshot. Nodes without members come first,
 that are already done. Nodes with a leader come last.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field

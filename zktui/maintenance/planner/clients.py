@@ -1,7 +1,5 @@
 """Assess how a plan's evictions affect clients and their sessions."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ The scheduler may choose any zone that fits. The run is therefore simulated once
 into that zone whenever it can. Each simulation obeys the scheduling rules, so a warning describes a possible outcome.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from msgspec import Struct

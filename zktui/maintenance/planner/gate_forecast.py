@@ -5,10 +5,7 @@ what the run itself will have done by then: it holds the Lease, and the members 
 unless they were crash-looping.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import TypeVar
 
 from zktui.core.kube.objects import DisruptionBudget, Lease, Pod
 from zktui.core.kube.pdb import find_pod_budgets
@@ -39,9 +36,6 @@ from zktui.maintenance.planner.members_first import list_pods_after_members
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.drain_filters import BUDGET_WAITS_CODE
 from zktui.util.structs import replace
-
-K = TypeVar("K")
-T = TypeVar("T")
 
 LATER_GATE_CLOSED_CODE = "later-gate-closed"
 _SIMULATED_HOLDER = "this run"
@@ -227,7 +221,7 @@ def _list_stopped(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> s
     }
 
 
-def _change_objects(
+def _change_objects[K, T](
     lists: Mapping[K, Observation[tuple[T, ...]]], change: Callable[[T], T]
 ) -> dict[K, Observation[tuple[T, ...]]]:
     """Apply the change to every listed object. A failed read stays as it is."""

@@ -1,7 +1,5 @@
 """Says what the run will do about pods that may be able to leave a node only after its members."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.kube.objects import Pod

@@ -1,7 +1,5 @@
 """Order the nodes so that the drain causes the fewest moves, and then the fewest elections."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Collection, Iterator, Sequence
 from itertools import permutations

@@ -1,7 +1,5 @@
 """Select the nodes of a maintenance, by label or because they host an ensemble now or will during the run."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Iterable
 

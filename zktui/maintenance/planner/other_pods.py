@@ -1,7 +1,5 @@
 """Forecasts where a node's other pods go. They leave before the members, and can take their room."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Node, Pod

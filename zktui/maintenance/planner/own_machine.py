@@ -1,7 +1,5 @@
 """The review's findings about a plan that would end the zktui process that carries it out."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Find the harm that evicted pods do if no node has room for them: they use up their PDB, or preempt a member."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.core.kube.objects import DisruptionBudget, Pod

@@ -1,7 +1,5 @@
 """The review's findings about members that no other node can take."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.maintenance.gates.outlook import Outlook, ReturnObstacle, format_no_return_code

@@ -1,7 +1,5 @@
 """The review's findings about an ensemble and its members, other than their placement."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters

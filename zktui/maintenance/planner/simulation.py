@@ -1,7 +1,5 @@
 """Simulate a run: members move, nodes are uncordoned or deleted, and PDBs are used up and recover."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

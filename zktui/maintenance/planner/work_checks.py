@@ -1,7 +1,5 @@
 """The review's findings about --exec, --until and the node checks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.core.advice import command_hints

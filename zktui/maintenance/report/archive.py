@@ -1,7 +1,5 @@
 """List past runs from their journals in the state directory. The files are untrusted and may be damaged."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -179,7 +177,7 @@ def _parse_events(lines: Iterable[bytes]) -> tuple[list[JournalEvent], str]:
         try:
             parsed = cast(JsonValue, json.loads(line))
             event = from_json(parsed if isinstance(parsed, dict) else {})
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return events, f"is corrupted at line {number}"
         if event.seq != number:
             return events, f"is corrupted: line {number} has sequence number {event.seq}"

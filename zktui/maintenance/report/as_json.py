@@ -1,7 +1,5 @@
 """Serialize a report as one JSON document or as self-contained JSON lines. The keys are stable."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary

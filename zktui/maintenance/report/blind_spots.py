@@ -4,8 +4,6 @@ A resumed run has one journal for each part. Nothing is polled between two parts
 process are lost. A new part does not imply a new process: one screen can abort a run and resume it later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """The sections of the short report: one row for each node, and whatever was unusual."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.kube.unstructured import get_nested, get_objects, get_string, get_text

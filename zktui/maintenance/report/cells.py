@@ -1,7 +1,5 @@
 """Small pieces of text that several sections of a report use."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """The sections of a report about clients: the sessions that expired, and what zktui's own probe measured."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.core.interfaces import ProbeGap, ProbeSession

@@ -1,7 +1,5 @@
 """A run's report as a document, which the runs screen and the Markdown renderer share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Select the events of a run that are shown as markers in the logs."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 

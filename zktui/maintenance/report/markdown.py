@@ -1,7 +1,5 @@
 """Render a report as Markdown, for a ticket or an email. Text from the cluster is always escaped."""
 
-from __future__ import annotations
-
 import re
 from itertools import groupby
 

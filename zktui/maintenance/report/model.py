@@ -3,8 +3,6 @@
 Times are seconds since the epoch.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec import Struct

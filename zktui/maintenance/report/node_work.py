@@ -1,7 +1,5 @@
 """What a run's journal proves about each drained node: its command, its state before and after, and its node checks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct

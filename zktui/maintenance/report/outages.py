@@ -5,8 +5,6 @@ and at most from the last good poll before it to the first good poll after it. A
 ends counts up to the last poll.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby, pairwise

@@ -1,7 +1,5 @@
 """Describe the client probe's gaps. A gap that was open when the probe stopped is only a lower bound."""
 
-from __future__ import annotations
-
 from zktui.core.interfaces import ProbeGap, ProbeSummary
 from zktui.util.text import format_duration
 

@@ -1,7 +1,5 @@
 """The section of a report about quorum: its changes, the elections and the outages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.zookeeper.quorum import QuorumHealth

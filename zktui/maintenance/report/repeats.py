@@ -1,16 +1,12 @@
 """Groups the repeated events of a run, so that its report can count them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Hashable, Iterable
-from typing import TypeVar
 
-T = TypeVar("T")
 _DURATION_PATTERN = re.compile(r"(?<![\w.-])(?:\d{1,9}(?:\.\d{1,9})? ?(?:ms|s|min|m|h)){1,3}(?![\w-])")
 
 
-def group_repeats(events: Iterable[T], get_key: Callable[[T], Hashable]) -> list[list[T]]:
+def group_repeats[T](events: Iterable[T], get_key: Callable[[T], Hashable]) -> list[list[T]]:
     """Group the events that have the same key, in the order of their first occurrence."""
     groups: dict[Hashable, list[T]] = {}
     for event in events:

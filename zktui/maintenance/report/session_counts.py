@@ -1,7 +1,5 @@
 """Reads the counts of expired sessions from a run's journal."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from zktui.core.kube.unstructured import get_objects

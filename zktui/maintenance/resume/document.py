@@ -1,7 +1,5 @@
 """An unfinished run as a document, which the commands and the unfinished-run screen share."""
 
-from __future__ import annotations
-
 import enum
 import shlex
 from collections.abc import Collection, Iterator, Sequence

@@ -4,8 +4,6 @@ The Lease is authoritative, but it may be in another cluster or be unreadable. O
 a marker file next to the journal (`RUN.over`) keeps the run from being reported again.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterable, Iterator, Sequence
@@ -152,7 +150,7 @@ def _parse_event(line: bytes) -> JournalEvent | None:
     try:
         parsed: JsonValue = json.loads(line)
         return from_json(parsed) if isinstance(parsed, dict) else None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 

@@ -5,8 +5,6 @@ whole duration by the local clock. It can be taken over immediately if its journ
 written on this machine and is no longer locked, because its process has then exited.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import shlex

@@ -4,8 +4,6 @@ The snapshot takes precedence over the record. It cannot show whether an announc
 Such an eviction is in doubt, and no member is evicted until it is resolved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 
 from msgspec import Struct

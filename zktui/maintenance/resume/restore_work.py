@@ -1,7 +1,5 @@
 """How a resumed run continues the work of --exec and --until, and which options the user can change for it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeHealth, NodeWork, WorkOutcome

@@ -1,7 +1,5 @@
 """Runs that were stopped with nodes left to do. They block nothing, and continue only when the user names them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from zktui.core.advice import command_hints

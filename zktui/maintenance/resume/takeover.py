@@ -1,7 +1,5 @@
 """Takeover of a run: from its Lease and journal to the state with which the engine continues."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Reads what decides whether a restarted member gets an address: its Services, and its readiness probe."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Iterable, Iterator, Sequence
 from pathlib import PurePosixPath
 

@@ -4,8 +4,6 @@ The pod is built from the StatefulSet's template, because the live one has injec
 the name of an existing member, so a pod that passes admission gets AlreadyExists, and none can be created.
 """
 
-from __future__ import annotations
-
 import asyncio
 import enum
 import re

@@ -4,8 +4,6 @@ Where ZooKeeper pods have more than one owner, the servers are queried to learn 
 namespaces are merged into one ensemble, so that they move one at a time and share one quorum.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Sequence
 

@@ -5,8 +5,6 @@ are read in batches until there is capacity for all evicted pods. Only a review 
 single request.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain, islice

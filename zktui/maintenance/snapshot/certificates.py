@@ -5,8 +5,6 @@ cannot rejoin and no election can succeed. A self-signed certificate is the exce
 the peers' trust stores, and Java does not check the dates of a certificate there.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncGenerator, Collection, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Reads what the node checks need. The number of requests depends on a node's pods, never on the cluster's."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Mapping
 

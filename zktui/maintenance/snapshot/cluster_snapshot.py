@@ -1,10 +1,7 @@
 """The immutable snapshot that is read for one decision. Each observation in it records when it was requested."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Hashable, Iterable, Mapping
-from typing import Generic, TypeVar
 
 from msgspec import Struct
 
@@ -44,12 +41,8 @@ from zktui.core.zookeeper.types import (
 )
 from zktui.util.structs import replace
 
-K = TypeVar("K", bound=Hashable)
-T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
 
-
-class Observation(Struct, Generic[T_co], frozen=True):
+class Observation[T](Struct, frozen=True):
     """The outcome of one read.
 
     A `value` of None means unknown, and `reason` explains why. If `absent` is set, the object is known not to exist.
@@ -57,7 +50,7 @@ class Observation(Struct, Generic[T_co], frozen=True):
 
     at: float = float("-inf")
     """When the read was requested, in monotonic seconds."""
-    value: T_co | None = None
+    value: T | None = None
     reason: str = "not read"
     absent: bool = False
     denied: bool = False
@@ -74,7 +67,7 @@ class Observation(Struct, Generic[T_co], frozen=True):
         return not self.has_failed and now - self.at <= EVIDENCE_MAX_AGE
 
 
-def to_observation(reply: Reply[T], subject: str) -> Observation[T]:
+def to_observation[T](reply: Reply[T], subject: str) -> Observation[T]:
     """Convert a reply to an observation. A 404 means absent, and any other failure means unknown."""
     match reply:
         case Success(value=value, at=at):
@@ -93,11 +86,11 @@ def to_observation(reply: Reply[T], subject: str) -> Observation[T]:
             )
 
 
-async def observe(reply: Awaitable[Reply[T]], subject: str) -> Observation[T]:
+async def observe[T](reply: Awaitable[Reply[T]], subject: str) -> Observation[T]:
     return to_observation(await reply, subject)
 
 
-async def gather_by_key(reads: Mapping[K, Awaitable[T]]) -> dict[K, T]:
+async def gather_by_key[K: Hashable, T](reads: Mapping[K, Awaitable[T]]) -> dict[K, T]:
     values = await asyncio.gather(*reads.values())
     return dict(zip(reads.keys(), values, strict=True))
 

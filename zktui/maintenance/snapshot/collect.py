@@ -3,8 +3,6 @@
 A failed read becomes an unknown observation with a reason, never an exception.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Iterable

@@ -3,8 +3,6 @@
 The members are compared once at the start, and again whenever a server that has started since is in sync.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from zktui.core.interfaces import Clock, MemberClient

@@ -1,11 +1,8 @@
 """Finds out whether the ConfigMaps and Secrets that members need exist. Only metadata is read."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
-from typing import TypeVar
 
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, Reply, Success
 from zktui.core.kube.api_resources import EVENTS
@@ -18,8 +15,6 @@ from zktui.util.structs import replace
 
 EVENT_MAX_AGE = 600.0
 """The seconds for which a FailedMount Event counts. A kubelet repeats one at least every five minutes."""
-
-T = TypeVar("T")
 
 
 class Restart(enum.Enum):
@@ -90,7 +85,7 @@ async def _read(
     return await read_if_allowed(cluster, namespace, required, request, earlier)
 
 
-async def read_if_allowed(
+async def read_if_allowed[T](
     cluster: KubeClient,
     namespace: str,
     required: RequiredObject,

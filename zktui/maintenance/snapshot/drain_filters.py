@@ -3,8 +3,6 @@
 Source: k8s.io/kubectl/pkg/drain (filters.go). kubectl reports only a pod's last warning, whereas all are kept here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec import Struct

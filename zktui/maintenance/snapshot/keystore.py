@@ -7,8 +7,6 @@ connection. The commands need only the options that GNU and BusyBox share.
 The commands are started in three rounds, whatever they find, so that `check` can add them to its own three execs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shlex

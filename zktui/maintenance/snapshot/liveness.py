@@ -1,7 +1,5 @@
 """The warnings about liveness probes that make the kubelet restart a healthy server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Sequence
 

@@ -1,10 +1,7 @@
 """The queries that are sent to ZooKeeper servers for a snapshot."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
-from typing import TypeVar
 
 from zktui.core.interfaces import Clock, MemberClient, Success
 from zktui.core.kube.objects import Pod
@@ -20,8 +17,6 @@ from zktui.core.zookeeper.types import (
 )
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, gather_by_key, observe
 from zktui.maintenance.snapshot.scope import SnapshotScope
-
-T = TypeVar("T")
 
 POLL_TIMEOUT = 1.2
 """The seconds to wait for a member's reply. With the pod list, this fits in the 2 s that evidence lasts."""
@@ -71,7 +66,7 @@ async def poll_members(
     return reports
 
 
-async def poll_during(
+async def poll_during[T](
     work: Awaitable[T],
     members: MemberClient,
     clock: Clock,

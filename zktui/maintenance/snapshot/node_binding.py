@@ -1,7 +1,5 @@
 """Whether a member is tied to its node, and whether that node would take it back."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from zktui.core.kube.labels import Requirement

@@ -5,8 +5,6 @@ taints and labels, and whether a pod's volumes can be mounted there. NodeResourc
 look at what its pods leave free: resources, host ports and volume attachments.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 
 from zktui.core.kube.labels import Labels, Requirement

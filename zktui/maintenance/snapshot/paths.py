@@ -1,7 +1,5 @@
 """Keeps the results of the election paths current, with as few connections as possible."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection, Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """Checks the permissions that a run or a restart will use, with SelfSubjectAccessReviews."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Iterable
 
 from zktui.core.interfaces import KubeClient, Reply

@@ -7,8 +7,6 @@ attach limits are reported as a caveat.
 Each public function takes the running pod, and places its successor.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 
 from zktui.core.kube.objects import Node, Pod

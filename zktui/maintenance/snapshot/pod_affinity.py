@@ -4,8 +4,6 @@ Source: the scheduler's filters InterPodAffinity and PodTopologySpread. The pods
 evaluated by its labels alone.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from itertools import chain

@@ -1,7 +1,5 @@
 """Predicts whether a ResourceQuota has room for the members' replacement pods, once their old pods are gone."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from decimal import Decimal

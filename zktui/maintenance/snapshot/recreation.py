@@ -4,8 +4,6 @@ A ReplicaSet creates the next pod at once, under another name. A custom set reus
 recreated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.advice import command_hints

@@ -6,8 +6,6 @@ member restarts. `check`, the review of a maintenance, rollouts and drills all g
 reading that evidence and acting on it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Read the earlier templates that decide what replaces a member. This is optional: no role for a run allows it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from zktui.core.interfaces import KubeClient

@@ -1,7 +1,5 @@
 """The nodes, pods and volumes of a snapshot, arranged for deciding where a pod can be scheduled."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 

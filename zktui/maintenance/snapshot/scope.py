@@ -1,7 +1,5 @@
 """The description of what one snapshot has to read."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey

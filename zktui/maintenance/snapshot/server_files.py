@@ -1,7 +1,5 @@
 """The warnings about files and probes that do no harm until a member restarts or leaves."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Sequence

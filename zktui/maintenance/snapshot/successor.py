@@ -7,10 +7,7 @@ If the pod's own revision cannot be read, its selectors, affinity and spread con
 its extra containers, requests, tolerations and labels as additions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
-from typing import TypeVar
 
 from msgspec import Struct
 
@@ -30,7 +27,6 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observa
 from zktui.util.structs import replace
 
 NodeTerms = tuple[tuple[Requirement, ...], ...]
-Rule = TypeVar("Rule", AffinityTerm, SpreadConstraint)
 
 
 class Templates(Struct, frozen=True):
@@ -170,7 +166,9 @@ def _merge_node_terms(running: NodeTerms | None, old: NodeTerms | None, new: Nod
     return tuple(term + addition for term in new for addition in added)
 
 
-def _merge_rules(running: Iterable[Rule], old: Iterable[Rule], new: Iterable[Rule], labels: Labels) -> tuple[Rule, ...]:
+def _merge_rules[Rule: (AffinityTerm, SpreadConstraint)](
+    running: Iterable[Rule], old: Iterable[Rule], new: Iterable[Rule], labels: Labels
+) -> tuple[Rule, ...]:
     """Match the rules by topology key, because the API server adds the pod's labels to their selectors."""
     known = {rule.topology_key for rule in old}
     added = [rule for rule in running if rule.topology_key not in known]

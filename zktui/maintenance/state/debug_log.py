@@ -3,8 +3,6 @@
 Only names, codes and enum values are recorded. Texts can quote a server or a plugin, and --exec can hold a secret.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from zktui.core.interfaces import NoResponse, Rejection

@@ -1,7 +1,5 @@
 """The effects that the state machine requests, and the inputs that it receives."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec import Struct

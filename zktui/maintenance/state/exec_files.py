@@ -5,8 +5,6 @@ an output file `RUN.NODE.ATTEMPT.log` and a status file `RUN.NODE.ATTEMPT.status
 is done.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

@@ -4,8 +4,6 @@ The command can print anything, at any rate. Every read is bounded, and every li
 It can also overwrite the file, header included: on Linux, `echo text > /dev/stderr` opens it again and truncates it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from pathlib import Path

@@ -5,8 +5,6 @@ it lives, and writes its process group and then the command's exit code to that 
 the output's header.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import fcntl
@@ -228,6 +226,6 @@ class _ShellProcess:
             return False
         try:
             os.killpg(self._stopped_group, signum)
-        except (OSError, OverflowError):
+        except OSError, OverflowError:
             return False
         return True

@@ -1,7 +1,5 @@
 """The change that a run announces in its Lease before it sends it."""
 
-from __future__ import annotations
-
 import enum
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Each line is one JSON object, written and fsynced before the next change. A run 
 changes, because it could not be resumed.
 """
 
-from __future__ import annotations
-
 import enum
 import fcntl
 import json

@@ -3,8 +3,6 @@
 The cluster context is written into the first line.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping, Sequence
 from urllib.parse import urlsplit

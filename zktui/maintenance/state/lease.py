@@ -7,8 +7,6 @@ clocks of two machines can differ by minutes. An expired Lease with an unfinishe
 until that run is resumed or ended.
 """
 
-from __future__ import annotations
-
 import enum
 import secrets
 import time

@@ -4,8 +4,6 @@ The parts for --exec, --until and the node checks have keys of their own, which 
 reject a record with an unknown option or step. No part holds the command or its output.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Any
 
 from msgspec import UNSET, Meta, Struct, UnsetType, to_builtins

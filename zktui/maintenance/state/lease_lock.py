@@ -4,8 +4,6 @@ The Lease is acquired when it is free or observed to expire (see `state.lease`),
 released at the end. The Lease of a killed process expires.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NoReturn
 

@@ -4,8 +4,6 @@ The record is written before each change and names that change, so that a proces
 can tell what may have happened. It has to fit in an annotation, and Kubernetes allows 256 KiB of annotations.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The commands that zktui suggests for a run that has ended or is unattended."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.advice.command_hints import ConnectionFlags

@@ -6,8 +6,6 @@ lost, any zktui process can therefore read the node to tell the run's cordon fro
 `kubectl uncordon` leaves the id on the node. The id therefore counts only while no other field manager owns the cordon.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import cast
@@ -83,7 +81,7 @@ def _parse_saved_values(text: str) -> dict[str, str | None]:
     """Parse the saved annotation values, ignoring any key that is not in `AUTOSCALER_ANNOTATIONS`."""
     try:
         parsed: object = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     if not isinstance(parsed, dict):
         return {}

@@ -6,8 +6,6 @@ its pods are force-deleted while their processes may be alive. The request that 
 author in the annotation `zktui/out-of-service`, and the request that removes the taint also removes the annotation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """The evictions made by earlier processes of a resumed run, read from their journals."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """A bounded history of PDB status during a run. A plateau of any length takes two samples."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 

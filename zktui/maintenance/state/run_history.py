@@ -4,8 +4,6 @@ A stopped run can be continued from its journal after other runs, on any machine
 tells it which nodes they have finished. It follows the order in which the runs held the Lease, so it needs no clock.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """The state of the state machine, and the context in which one input updates it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple

@@ -3,8 +3,6 @@
 It holds enough to find the ensemble's pods again, even if none exists at the moment.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """The keys of the timers that limit a run's waits."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Hashable
 

@@ -1,7 +1,5 @@
 """The results of checks as documents, which `zktui check` and the checks pane both render."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 

@@ -3,8 +3,6 @@
 Rules are pure functions of an `Inventory`, so that each can be tested alone.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The list of all rules in chapter order, and their evaluation."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 
 from zktui.core.advice.command_hints import format_zktui

@@ -1,7 +1,5 @@
 """The entry point for front ends, which collects an ensemble's inventory and runs the checks on it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Sequence
 from functools import partial

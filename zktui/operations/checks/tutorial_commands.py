@@ -1,7 +1,5 @@
 """Adapt the tutorial's commands to an ensemble with another name, size, namespace or cluster."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

@@ -1,7 +1,5 @@
 """The previews and results of drills."""
 
-from __future__ import annotations
-
 from zktui.maintenance.model.plan import GateStatus
 from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview

@@ -1,7 +1,5 @@
 """The findings of a drill that restarts members."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Pod

@@ -6,8 +6,6 @@ The PDB and Schedulable gates do not apply, because the pod stays and the kubele
 Always).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path

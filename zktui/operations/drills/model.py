@@ -1,7 +1,5 @@
 """The immutable types of drills: their clients, reviews and outcomes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Runs a storage drill, which deletes and recreates a StatefulSet, and finishes an interrupted one."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """Monitors a member after its server is killed, through the outage, election, restart, readiness and rejoin."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

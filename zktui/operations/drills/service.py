@@ -1,7 +1,5 @@
 """The service through which front ends review and run drills. They need nothing else from this package."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from zktui.core.interfaces import ClusterContext

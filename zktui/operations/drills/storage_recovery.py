@@ -4,8 +4,6 @@ Each drill has a directory `drills/ID-storage` in the state directory. It holds 
 ready for kubectl), BY-HAND.txt, drill.json (for zktui), the journal, and `over` once the drill has ended.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json
@@ -213,7 +211,7 @@ def _read_recovery(folder: Path) -> DrillRecovery | None:
     try:
         record = _read_json_object(folder / RECORD_FILE)
         manifest = _read_json_object(folder / MANIFEST_FILE)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
     fields = {key: get_text(record, key) for key in ("namespace", "name", "uid", "path", "data", "container", "server")}

@@ -5,8 +5,6 @@ Retain), a new set adopts the orphaned pods that its selector matches, and the p
 pods are deleted too.
 """
 
-from __future__ import annotations
-
 import shlex
 
 from zktui.core.advice import command_hints

@@ -1,7 +1,5 @@
 """The preview and the result of a restart."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.zookeeper.types import ServerMode

@@ -1,7 +1,5 @@
 """The Kubernetes Events of a restart. It has no journal, so only they tell `zktui incident` that it was planned."""
 
-from __future__ import annotations
-
 import asyncio
 
 from zktui.core.interfaces import EventRecorder, EventSpec, Reply

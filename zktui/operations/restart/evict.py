@@ -1,7 +1,5 @@
 """The first half of a restart: wait until all six gates are open, and evict the member."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from zktui.core.zookeeper.types import Member, ServerMode

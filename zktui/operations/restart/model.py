@@ -1,7 +1,5 @@
 """The immutable types of a restart: its clients, request, review and result."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """What ends a restart at its gates. The review and the run both ask here."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.advice import command_hints

@@ -1,7 +1,5 @@
 """The second half of a restart: follow the evicted member until its replacement has rejoined."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from zktui.core.kube.finalizers import format_finalizer_hint

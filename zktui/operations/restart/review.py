@@ -1,7 +1,5 @@
 """The review of a restart: the gates and the findings of any other eviction, from fresh reads."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """One restart, from acquiring the Lease to its result."""
 
-from __future__ import annotations
-
 from zktui.core.advice import command_hints
 from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus

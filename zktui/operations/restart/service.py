@@ -1,7 +1,5 @@
 """The service through which front ends review and run the restart of a member."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from zktui.core.cache.view import ClusterView

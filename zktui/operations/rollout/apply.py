@@ -4,8 +4,6 @@ It uses server-side apply as the field manager `zktui`. The server merges the ob
 owns a field that would change.
 """
 
-from __future__ import annotations
-
 import asyncio
 import enum
 from collections.abc import Sequence
@@ -179,7 +177,7 @@ def with_live_claim_templates(document: Unstructured, live: Unstructured) -> Uns
     path = ("spec", "volumeClaimTemplates")
     desired = get_objects(document, *path)
     existing = get_objects(live, *path)
-    if not desired or len(desired) != len(existing) or not all(map(_is_subset, desired, existing)):
+    if not desired or len(desired) != len(existing) or not all(map(_is_subset, desired, existing, strict=True)):
         return document
     return {**document, "spec": {**get_mapping(document, "spec"), "volumeClaimTemplates": [*existing]}}
 

@@ -1,7 +1,5 @@
 """Plans a deploy against the live objects, applies the manifest, and waits for the members."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """The preview and the result of a deploy."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

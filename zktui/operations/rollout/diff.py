@@ -4,8 +4,6 @@ List items are matched as in Kubernetes' strategic merge: containers, volumes an
 and mounts by path. Other lists are compared by index.
 """
 
-from __future__ import annotations
-
 import difflib
 import json
 from collections.abc import Iterator, Sequence
@@ -20,7 +18,7 @@ _MERGE_KEYS = ("name", "containerPort", "port", "mountPath", "topologyKey", "key
 _SERVER_SET_FIELDS = frozenset(
     {"managedFields", "resourceVersion", "generation", "uid", "creationTimestamp", "selfLink"}
 )
-_ABSENT = object()
+_ABSENT = sentinel("_ABSENT")
 
 
 class Difference(Struct, frozen=True):

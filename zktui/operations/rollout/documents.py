@@ -1,7 +1,5 @@
 """The status, history, previews and results of rollouts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 

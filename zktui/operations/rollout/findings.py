@@ -1,7 +1,5 @@
 """The warnings and stops that the review of a rollout shows."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from zktui.core.kube.objects import Pod

@@ -1,7 +1,5 @@
 """The warning about a manager that can take over a rollout, with its own way to make the change."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from zktui.core.advice import command_hints

@@ -1,7 +1,5 @@
 """The manifests that zktui deploys: a ZooKeeper 3.9 ensemble, and the tutorial's own for ZooKeeper 3.4."""
 
-from __future__ import annotations
-
 import copy
 import importlib.resources
 import re

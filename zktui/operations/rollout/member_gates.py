@@ -1,7 +1,5 @@
 """When a rolling update may replace a member, and when that member counts as back."""
 
-from __future__ import annotations
-
 from zktui.core.kube.availability import describe_not_yet_available, find_pods_not_yet_available
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Member

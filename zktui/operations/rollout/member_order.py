@@ -1,7 +1,5 @@
 """Chooses the next member to replace in a rolling update. The shared gates decide when it may be replaced."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

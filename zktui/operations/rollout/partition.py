@@ -1,7 +1,5 @@
 """Patches that hold and release a StatefulSet's update through its partition, and functions that read that state."""
 
-from __future__ import annotations
-
 from zktui.core.kube.held_partition import HELD_ANNOTATION, NO_PARTITION, parse_original_partition
 from zktui.core.kube.unstructured import Unstructured, get_int, get_mapping, get_nested, get_replicas, get_text
 

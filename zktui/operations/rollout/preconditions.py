@@ -1,7 +1,5 @@
 """The obstacles that prevent a change of the workload from starting."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Collects a rollout's statistics from its polls, and reports each change of a member or of the quorum."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from zktui.core.kube.objects import PodKey

@@ -1,7 +1,5 @@
 """Parses the members' CPU and memory settings, builds their patch, and checks that the JVM's heap fits."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec import Struct

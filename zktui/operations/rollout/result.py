@@ -1,7 +1,5 @@
 """How a rollout ends."""
 
-from __future__ import annotations
-
 import enum
 
 from msgspec import Struct

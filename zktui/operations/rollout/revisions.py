@@ -1,7 +1,5 @@
 """A StatefulSet's history: its ControllerRevisions, and the changes between them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct

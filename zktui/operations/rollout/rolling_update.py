@@ -9,8 +9,6 @@ other run moves members. If another client changes the partition, the strategy o
 watches from then on (`takeover`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The service through which front ends plan and execute changes of a workload."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A fresh snapshot of an ensemble: its StatefulSet, its pods, and each member's report."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from msgspec import Struct

@@ -4,8 +4,6 @@ zktui does not set the partition again. A controller that has reset it once woul
 restart more members.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,5 @@
 """The StatefulSet of a rolling update: zktui's patches to it, and the changes that other clients make."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from zktui.core.interfaces import DynamicClient, Rejection, Success, failure_reason

@@ -1,7 +1,5 @@
 """Plans the changes to the members' template: restart, undo, pause, resume and set-resources."""
 
-from __future__ import annotations
-
 import enum
 
 from msgspec import Struct

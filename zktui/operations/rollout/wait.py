@@ -1,7 +1,5 @@
 """Waits until a newly deployed ensemble is in quorum, and explains what prevents that."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from zktui.core.interfaces import Success

@@ -1,7 +1,5 @@
 """Reads the certificates of an ensemble's TLS client ports. A server logs each handshake, so they are rare."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,10 +1,7 @@
 """Lists a namespace's Services, and finds out whether any leads clients to an ensemble."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Iterable, Sequence
-from typing import TypeVar
 
 from zktui.core.discovery.client_services import Link, Target, find_tls_port, get_listen_ports, iter_links, list_strays
 from zktui.core.health.access import BrokenService, ClientRoute, ClientServices
@@ -15,8 +12,6 @@ from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.kube.services import Service, decode_service
 from zktui.core.zookeeper.types import Ensemble
-
-T = TypeVar("T")
 
 READ_TIMEOUT = 5.0
 """The time limit in seconds for the Services, and then again for each test of a suspect one."""
@@ -113,7 +108,7 @@ def _list_routes(links: Iterable[Link], strangers: Sequence[Pod]) -> tuple[Clien
     )
 
 
-async def _limit_time(read: Awaitable[T]) -> T | None:
+async def _limit_time[T](read: Awaitable[T]) -> T | None:
     try:
         async with asyncio.timeout(READ_TIMEOUT):
             return await read

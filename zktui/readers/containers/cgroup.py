@@ -1,7 +1,5 @@
 """Reads a container's memory, CPU time and throttling from its cgroup, of version 1 or 2."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 Each exec costs an upgraded connection through the API server and the kubelet, and a process in the container runtime.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import secrets

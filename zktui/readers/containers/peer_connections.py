@@ -3,8 +3,6 @@
 A connection is closed at once and carries no data. One that stayed open would stall the server's listener.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Sequence

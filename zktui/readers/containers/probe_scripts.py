@@ -1,7 +1,5 @@
 """Searches the script that a probe runs."""
 
-from __future__ import annotations
-
 from zktui.core.inspection.probes import build_search_command
 from zktui.core.interfaces import PodExecutor, Rejection, Reply, Success
 from zktui.core.kube.objects import PodKey

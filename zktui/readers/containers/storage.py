@@ -1,7 +1,5 @@
 """Reads the mounts, write access, free space and newest files of a running container's data directories."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Mapping, Sequence

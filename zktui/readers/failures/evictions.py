@@ -1,7 +1,5 @@
 """Reads the kubelet's evictions of the pods that came before a member's current one."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 

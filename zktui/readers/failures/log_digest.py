@@ -4,8 +4,6 @@ Clients that retry can fill the last lines within a second. All times here are t
 the age of the log nor zktui's clock matters.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Hashable, Sequence
 from contextlib import aclosing, suppress

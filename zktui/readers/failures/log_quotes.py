@@ -1,7 +1,5 @@
 """Reads the log of a member that is down, and decides whether its state calls for a quote."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Reads the end of a container's log."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress

@@ -3,12 +3,9 @@
 No lookup lets a member be stopped, so a source that cannot be read is skipped silently.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
 
 from zktui.core.diagnosis.facts import Lookup
 from zktui.core.diagnosis.suspects import Suspect
@@ -22,8 +19,6 @@ from zktui.readers.failures.log_digest import DigestCache
 from zktui.readers.failures.log_quotes import QuoteReader
 from zktui.util.concurrency import report_handled_error
 from zktui.util.structs import replace
-
-T = TypeVar("T")
 
 LOOKUP_TIMEOUT = 5.0
 """The time limit in seconds for a member's Events and node, and then again for its log."""
@@ -104,7 +99,7 @@ class LookupReader:
         return tuple(map(decode_event, reply.value)) if isinstance(reply, Success) else ()
 
 
-async def _limit_time(read: Awaitable[T]) -> T | None:
+async def _limit_time[T](read: Awaitable[T]) -> T | None:
     try:
         async with asyncio.timeout(LOOKUP_TIMEOUT):
             return await read

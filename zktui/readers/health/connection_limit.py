@@ -1,7 +1,5 @@
 """Finds the clients that have reached `maxClientCnxns` on a member. The server's counter does not name them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Polls the members for a comparison of their data. `core.zookeeper.data_comparison` has the rules."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Sequence

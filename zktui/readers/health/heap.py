@@ -1,7 +1,5 @@
 """Reads the use of a server's heap. That takes no exec."""
 
-from __future__ import annotations
-
 from zktui.core.health.heap import FULL_SHARE, WINDOW_SECONDS, HeapReading, find_full_heap, parse_heap
 from zktui.core.health.investigation import FullHeap
 from zktui.core.interfaces import Clock, MemberClient, Rejection, Reply, Success

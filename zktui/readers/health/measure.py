@@ -1,7 +1,5 @@
 """Measures an ensemble's health once, for a command or a review."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

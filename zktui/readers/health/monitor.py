@@ -1,7 +1,5 @@
 """Keeps the health of every ensemble up to date, for the UI and --plain."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Coroutine, Mapping

@@ -1,7 +1,5 @@
 """Counts a member's client connections again, if zktui's own requests made the first count ambiguous."""
 
-from __future__ import annotations
-
 from zktui.core.interfaces import Clock, MemberClient
 from zktui.core.zookeeper.types import Ensemble, Member, MemberReport
 from zktui.util.structs import replace

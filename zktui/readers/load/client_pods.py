@@ -1,7 +1,5 @@
 """Finds the pod or the node from which a client connects."""
 
-from __future__ import annotations
-
 import ipaddress
 import time
 from typing import Literal, NamedTuple, Protocol

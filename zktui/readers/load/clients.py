@@ -1,7 +1,5 @@
 """Measures each client's request rate from two lists of a member's connections."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Decides when the servers' counters are read. For an idle ensemble, the `mntr` of the usual polls is enough."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Collection, Coroutine, Sequence

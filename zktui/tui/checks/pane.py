@@ -1,7 +1,5 @@
 """The checks pane, which runs the checks and shows their list beside the details of the selected one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import partial
 from typing import ClassVar, Self

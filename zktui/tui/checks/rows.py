@@ -1,7 +1,5 @@
 """Format check results as the rows of the pane's list."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The dashboard's charts, each with the members' current values in its title."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Ranks the clients of a reading, and formats them as a table."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Collection, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """The dashboard's list of the busiest clients."""
 
-from __future__ import annotations
-
 import math
 
 from zktui.core.load.history import LoadHistory

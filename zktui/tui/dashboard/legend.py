@@ -1,7 +1,5 @@
 """The line that says which color is which member."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from textual.content import Content

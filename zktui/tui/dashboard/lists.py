@@ -1,7 +1,5 @@
 """The dashboard's lists of the busiest paths, and of elections and restarts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from zktui.core.load.history import HISTORY_SECONDS, LoadHistory

@@ -1,7 +1,5 @@
 """Draws one chart with plotext. That takes tens of milliseconds, so call it from a worker thread."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The dashboard's screen: its layout, its keys, and when its parts are drawn."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The alarm that rings during a run when no further voter can be lost and the run is not the cause."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from zktui.core.cache.view import ClusterView

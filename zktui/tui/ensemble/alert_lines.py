@@ -1,7 +1,5 @@
 """Fits the alerts into the lines that the banner can spare."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from textwrap import wrap
 

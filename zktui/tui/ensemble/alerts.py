@@ -1,7 +1,5 @@
 """Turns the ensembles' problems and the failed watches into the banner's alerts, with a start time and a key."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple

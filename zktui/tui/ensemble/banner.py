@@ -1,7 +1,5 @@
 """The banner, which shows the context, the quorum, the PDBs, any run in progress, and the worst alerts."""
 
-from __future__ import annotations
-
 import enum
 
 from zktui.core.cache.view import ClusterView, EnsembleView

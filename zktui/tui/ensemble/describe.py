@@ -1,7 +1,5 @@
 """Describes a pod, node or PDB like `kubectl describe`, with the facts that matter to a member first."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import cast

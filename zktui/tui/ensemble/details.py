@@ -1,7 +1,5 @@
 """The details screen for a pod, node or PDB. It reads the object on opening, on each change, and on request."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The message that the main screen shows while there is no ensemble: what happened, and what to do about it."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Sequence
 

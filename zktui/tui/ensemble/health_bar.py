@@ -1,7 +1,5 @@
 """One line with the health of every ensemble: in their normal order if all fit, and otherwise worst first."""
 
-from __future__ import annotations
-
 from textual.content import Content
 
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus

@@ -1,7 +1,5 @@
 """Formats rates and latencies, and the line with the ensemble's load."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 

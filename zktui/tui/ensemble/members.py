@@ -1,7 +1,5 @@
 """The pane that lists an ensemble's members with their live roles, readiness, lag and load."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import ClassVar

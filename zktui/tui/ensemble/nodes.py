@@ -1,7 +1,5 @@
 """The pane that lists the nodes with their members, readiness and cordons."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import ClassVar
 

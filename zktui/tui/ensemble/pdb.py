@@ -1,7 +1,5 @@
 """Describes an ensemble's PDBs, and how many more voters it can lose."""
 
-from __future__ import annotations
-
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.diagnosis.facts import Facts
 from zktui.core.diagnosis.rules.topology import find_budget_problems

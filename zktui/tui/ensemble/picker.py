@@ -1,7 +1,5 @@
 """The screen for choosing which ensemble to display."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The screen that lists all problems, with their evidence and next steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The screen with a server's own replies to the four-letter words that only read."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Describes a member's use of CPU, memory, heap and volumes, each against its limit."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.health.cgroup import CgroupSample, count_periods, find_throttling, is_short_of_memory, measure_cpu

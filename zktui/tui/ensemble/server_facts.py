@@ -1,7 +1,5 @@
 """Describes the ZooKeeper server in a member's pod."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.cache.view import ClusterView, EnsembleView

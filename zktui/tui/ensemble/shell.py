@@ -1,7 +1,5 @@
 """Opens a shell in a member's container, unless something rules it out."""
 
-from __future__ import annotations
-
 import shutil
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The `kubectl exec` command that opens a shell in a member's container, and what its failure means."""
 
-from __future__ import annotations
-
 import signal
 
 from zktui.core.advice.command_hints import ConnectionFlags

@@ -1,7 +1,5 @@
 """The banner's first line, which the app adds to every screen and dialog that covers the main screen."""
 
-from __future__ import annotations
-
 from typing import Protocol, runtime_checkable
 
 from zktui.core.cache.view import ClusterView

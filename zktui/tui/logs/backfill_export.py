@@ -1,7 +1,5 @@
 """The parts of the log pane that fetch older lines, and that export lines to the clipboard or a file."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path

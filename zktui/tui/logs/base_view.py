@@ -1,7 +1,5 @@
 """The view of the merged log, which uses Textual's line API to render only the visible lines."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from bisect import bisect_left

@@ -1,7 +1,5 @@
 """The dialog that shows one log event in full."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The incident screen, with a summary, a timeline of the ensemble's events, and the details of the selected one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import ClassVar
 

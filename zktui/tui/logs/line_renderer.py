@@ -1,7 +1,5 @@
 """Renders a log line as its time, member, level, message and source, with matches highlighted."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 

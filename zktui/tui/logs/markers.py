@@ -1,7 +1,5 @@
 """Adds marker lines to the log for elections, quorum changes and the steps of a maintenance run."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from zktui.core.cache.view import EnsembleView

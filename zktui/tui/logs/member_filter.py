@@ -1,7 +1,5 @@
 """A one-line bar for choosing which members' logs are shown."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

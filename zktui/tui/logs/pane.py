@@ -1,7 +1,5 @@
 """The log pane, which shows the logs of an ensemble's members as one live stream."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import ClassVar, NamedTuple, Self
 

@@ -1,7 +1,5 @@
 """The screen with the log of one member's previous container."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual.app import ComposeResult

@@ -1,7 +1,5 @@
 """The interactive log view, with a cursor, a selection, a search with highlighted matches, and line wrapping."""
 
-from __future__ import annotations
-
 import asyncio
 from bisect import bisect_left, bisect_right
 from collections.abc import Hashable, Sequence

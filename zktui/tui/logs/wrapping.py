@@ -1,7 +1,5 @@
 """Wraps a rendered row. The cost depends on the size of the screen, not on the length of the row."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from rich.cells import chop_cells

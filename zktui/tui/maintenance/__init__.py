@@ -1,7 +1,5 @@
 """The maintenance wizard, in which the user chooses nodes, reviews the plan, and runs it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from textual.app import App

@@ -1,8 +1,6 @@
 """The base class of the wizard's screens, with the title line, the footer and the size thresholds."""
 
-from __future__ import annotations
-
-from typing import ClassVar, TypeVar
+from typing import ClassVar
 
 from textual import events, on
 from textual.app import ComposeResult
@@ -19,7 +17,6 @@ from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.util.short_names import COMPACT_WIDTH
 
-T = TypeVar("T")
 MIN_SPLIT_WIDTH = 100
 MIN_SPLIT_HEIGHT = 28
 TALL_HEIGHT = 45
@@ -27,7 +24,7 @@ MIN_HEADING_WIDTH = 38
 STAGES = ("choose", "review", "run")
 
 
-class WizardScreen(CancelOnRemoveMixin, Screen[T]):
+class WizardScreen[T](CancelOnRemoveMixin, Screen[T]):
     """A screen with a title line and a footer. It has the CSS class `-narrow` if panes do not fit side by side."""
 
     ERROR_SUBJECT = "This screen"

@@ -3,8 +3,6 @@
 A note tells anyone who looks at the run why the node is held and who is working on it.
 """
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual.app import ComposeResult

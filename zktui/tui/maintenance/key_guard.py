@@ -1,7 +1,5 @@
 """Keeps key presses that were meant for the previous screen from acting on this one."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 

@@ -1,7 +1,5 @@
 """Uncordons the nodes that an ended run has left cordoned. That needs neither a quorum nor the run's Lease."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The screen that shows the members' logs on top of a run."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual.app import ComposeResult

@@ -1,7 +1,5 @@
 """The node picker's table, and its summary of the selected nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

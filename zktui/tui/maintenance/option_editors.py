@@ -1,7 +1,5 @@
 """How each option of a maintenance is displayed and edited. The options have the names of their flags."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec import Struct

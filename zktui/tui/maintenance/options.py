@@ -1,7 +1,5 @@
 """The form for a maintenance's options."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import ClassVar, NamedTuple
 

@@ -1,7 +1,5 @@
 """Shows a plan's verdict in the review's banner, and asks for the confirmations that lead to its start."""
 
-from __future__ import annotations
-
 from zktui.maintenance.model.plan import FindingLevel, Plan
 from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.maintenance.planner.document.findings import PlanFinding, get_remedy

@@ -1,7 +1,5 @@
 """The wizard's second screen, which builds a plan from fresh reads and shows it before anything is changed."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Sequence

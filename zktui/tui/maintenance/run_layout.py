@@ -1,7 +1,5 @@
 """The widgets of the run screen, and how they share its lines. They only render a `RunView`."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 
 from textual.app import ComposeResult

@@ -3,8 +3,6 @@
 Each `find_` function returns None if the run does not offer the command now.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from typing import NamedTuple
 

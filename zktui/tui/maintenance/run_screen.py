@@ -3,8 +3,6 @@
 The screen reads an engine and sends it commands. It owns no part of the run, which continues if the screen is closed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Hashable
 from contextlib import AbstractAsyncContextManager, suppress

@@ -1,7 +1,5 @@
 """The wizard's first screen, where the user selects nodes one by one, by label, or by ensemble."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """The screen for unfinished runs, which shows each run's holder and progress, and what can be done about it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """The dialogs about the work of --exec and --until: a confirmation for each choice, and the form for a command."""
 
-from __future__ import annotations
-
 from zktui.maintenance.model.node_checks import CheckWait
 from zktui.maintenance.model.node_work import SSH_DISCONNECT_CODE, ExecStatus, NodeWork, WorkChoice
 from zktui.maintenance.model.options import ExecCommand, Options

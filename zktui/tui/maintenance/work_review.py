@@ -1,7 +1,5 @@
 """Shows --exec and --until in the confirmation before a run starts or resumes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.maintenance.model.options import Options

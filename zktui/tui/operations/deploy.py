@@ -1,7 +1,5 @@
 """The TUI's deploy operation. It has the same gates as `zktui deploy`."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from zktui.core.kube.quantity import parse_quantity

@@ -1,7 +1,5 @@
 """The TUI's drill operations. They have the same gates and confirmations as `zktui drill`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from zktui.core.zookeeper.types import Ensemble

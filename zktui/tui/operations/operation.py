@@ -1,7 +1,5 @@
 """Operations other than a maintenance. They are previewed, confirmed, and run regardless of the open screen."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The screen for one operation: its preview, obstacles, confirmation and progress."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The command palette's entries for operations on an ensemble."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The form for the members' CPU and memory."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual.app import ComposeResult

@@ -1,7 +1,5 @@
 """The TUI's restart of one member. It has the same review and gates as `zktui restart`."""
 
-from __future__ import annotations
-
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.restart.documents import build_restart_preview, build_restart_result
 from zktui.operations.restart.model import RestartControls, RestartRequest, RestartReview

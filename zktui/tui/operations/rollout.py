@@ -1,7 +1,5 @@
 """The TUI's rolling update operations. They have the same gates as `zktui rollout` and `zktui set-resources`."""
 
-from __future__ import annotations
-
 from zktui.core.interfaces import Success, failure_reason
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.rollout.documents import (

@@ -1,7 +1,5 @@
 """The screen that lists past runs and shows the report of the run under the cursor."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Sequence

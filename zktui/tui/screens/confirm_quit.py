@@ -1,7 +1,5 @@
 """The dialogs that ask what to do with a maintenance run or an operation when the user quits."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar, Literal
 

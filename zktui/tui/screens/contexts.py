@@ -1,7 +1,5 @@
 """The screen for switching to another kubeconfig context or namespace."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from functools import partial

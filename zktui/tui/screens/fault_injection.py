@@ -1,7 +1,5 @@
 """The menu for injecting faults into a demo cluster, and for repairing them."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The help screen, which lists the keys of the previous screen by task, and explains the marks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import zip_longest
 from textwrap import wrap

@@ -1,7 +1,5 @@
 """A phrase for each key, by the task that it belongs to. The help and the palette list keys in this order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The main screen, with the banner and the panes for members, nodes, logs, znodes and checks."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import suppress

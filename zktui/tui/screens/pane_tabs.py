@@ -1,7 +1,5 @@
 """The tab bar for the layout that shows one pane at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from textual import events

@@ -1,7 +1,5 @@
 """The screen that is shown while the terminal is too small to be read safely."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual.app import ComposeResult

@@ -1,7 +1,5 @@
 """Typed access to the app. Textual's `app` property has a partly unknown type, which strict checking rejects."""
 
-from __future__ import annotations
-
 from typing import cast
 
 from textual.app import App

@@ -1,7 +1,5 @@
 """Copies text with the desktop's own program, because some terminals ignore OSC 52."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The marks, progress bars and table cells that several screens share."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.tui.support.text import Align, Span, measure_width, sanitize

@@ -1,7 +1,5 @@
 """A notification whose toast cannot freeze the app."""
 
-from __future__ import annotations
-
 from textual.notifications import Notification
 
 MIN_TOAST_SECONDS = 0.5

@@ -1,7 +1,5 @@
 """Repaint throttling: the first change is painted at once, and later ones at most about ten times a second."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext

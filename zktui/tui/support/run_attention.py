@@ -1,7 +1,5 @@
 """When a maintenance run needs the user, and the bell that announces it on any screen."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator
 
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice

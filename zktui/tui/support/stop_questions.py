@@ -1,16 +1,12 @@
 """Makes a run or an operation wait while a dialog asks whether to abort, stop, quit or skip."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Protocol, TypeVar, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 from textual.dom import DOMNode
 from textual.screen import Screen
 
 from zktui.tui.support.app_access import get_app
-
-T = TypeVar("T")
 
 RUN_WAITS = "Until you answer, the run starts no cordon, eviction or command."
 OPERATION_WAITS = "Until you answer, no further member is restarted."
@@ -23,7 +19,7 @@ class WaitingApp(Protocol):
     def count_open_questions(self, change: int) -> None: ...
 
 
-def ask_whether_to_stop(node: DOMNode, dialog: Screen[T], on_answered: Callable[[T | None], None]) -> None:
+def ask_whether_to_stop[T](node: DOMNode, dialog: Screen[T], on_answered: Callable[[T | None], None]) -> None:
     """Open the dialog. The wait ends only after `on_answered`, so that no change can overtake the answer."""
     app = get_app(node)
 

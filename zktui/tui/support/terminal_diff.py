@@ -3,8 +3,6 @@
 Textual writes everything that was repainted, even if it looks the same. Over a slow SSH link the user waits for that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from rich.console import Console

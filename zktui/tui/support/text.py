@@ -4,8 +4,6 @@ All such text is painted through this module. Every span passes through `util.te
 nothing from a cluster is interpreted as markup or as an escape sequence.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Literal, NamedTuple
 

@@ -3,8 +3,6 @@
 Any theme is made readable by lightening or darkening each text color until it contrasts with every background.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping, Sequence
 

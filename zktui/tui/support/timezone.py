@@ -1,7 +1,5 @@
 """The time zone of the process, which applies to every time that the UI displays or the user enters."""
 
-from __future__ import annotations
-
 import os
 import time
 

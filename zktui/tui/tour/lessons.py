@@ -1,7 +1,5 @@
 """The lessons: the chapters of Kubernetes' tutorial "Running ZooKeeper", four incidents, and a reboot of all nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from typing import Literal, NamedTuple
 

@@ -1,7 +1,5 @@
 """The lesson panel below the panes: the explanation, the keys to press, the kubectl equivalent, and the progress."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The built-in text editor, used when no external editor is available."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual import events

@@ -1,7 +1,5 @@
 """A mixin that cancels a widget's workers and subscriptions before Textual removes its children."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from textual import on

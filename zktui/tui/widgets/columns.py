@@ -1,7 +1,5 @@
 """Column definitions for tables, and the layout that fits them into a given width."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """The command palette. It knows the words of k9s and kubectl, and never puts a loosely matched change first."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """The confirmation dialog. A key confirms a reversible action, and a typed word confirms an irreversible one."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar, Protocol, runtime_checkable
 
@@ -122,7 +120,7 @@ class ConfirmScreen(TypeAheadGuardMixin, ErrorBoundaryMixin, ModalScreen[bool]):
 
     def update_content(self, title: str, lines: Sequence[PageRow], yes_label: str | None) -> None:
         """Replace the text. Without `yes_label`, the dialog can only be closed."""
-        has_same_lines = len(lines) == len(self._lines) and all(map(PageRow.is_same, lines, self._lines))
+        has_same_lines = len(lines) == len(self._lines) and all(map(PageRow.is_same, lines, self._lines, strict=True))
         if has_same_lines and (title, yes_label) == (self._title, self._yes_label):
             return
         self._title = title

@@ -1,7 +1,5 @@
 """Ctrl-C, which copies a selection, or else backs out of wherever the user is."""
 
-from __future__ import annotations
-
 from typing import Literal, Protocol, runtime_checkable
 
 from textual.app import App

@@ -1,7 +1,5 @@
 """The question that protects an edit which has not been written."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol, runtime_checkable
 

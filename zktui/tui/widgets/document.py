@@ -1,7 +1,5 @@
 """Renders a document as the rows of a page."""
 
-from __future__ import annotations
-
 from zktui.tui.support.format import LEADER_MARK
 from zktui.tui.support.text import Span, fit_to_width, measure_width, sanitize
 from zktui.tui.support.theme import Tone

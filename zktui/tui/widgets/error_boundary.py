@@ -1,10 +1,8 @@
 """Confines an unexpected error to the pane in which it occurred, which reports it while the rest keeps running."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from typing import ClassVar, ParamSpec, Protocol, cast, runtime_checkable
+from typing import ClassVar, Protocol, cast, runtime_checkable
 
 from textual import events
 from textual.message import Message
@@ -17,8 +15,6 @@ from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.textual_internals import HookedMessagePump
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.footer import KeyBar
-
-P = ParamSpec("P")
 
 
 @runtime_checkable
@@ -68,7 +64,7 @@ class ErrorBoundaryMixin(HookedMessagePump):
         else:
             self.record_success(operation)
 
-    def guard_callback(self, callback: Callable[P, object]) -> Callable[P, None]:
+    def guard_callback[**P](self, callback: Callable[P, object]) -> Callable[P, None]:
         """Wrap a callback for a timer, a refresh or the painter, where an uncaught error would end the program."""
 
         def guarded(*args: P.args, **kwargs: P.kwargs) -> None:

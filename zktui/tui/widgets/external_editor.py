@@ -1,7 +1,5 @@
 """Editing text in the user's own editor while the app keeps running in the background."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """Hands the terminal to another program, such as an editor or kubectl, while the app and its runs continue."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import selectors

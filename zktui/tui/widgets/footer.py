@@ -1,7 +1,5 @@
 """The footer, a single line of clickable hints for the keys that work at the current focus."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import cast
 

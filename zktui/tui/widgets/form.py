@@ -1,10 +1,8 @@
 """A form of labeled text fields, which is validated before it closes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
-from typing import ClassVar, Generic, NamedTuple, TypeVar
+from typing import ClassVar, NamedTuple
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
@@ -16,7 +14,6 @@ from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 
-T = TypeVar("T")
 FormValues = Mapping[str, str]
 """The entered text, by field name."""
 
@@ -44,7 +41,7 @@ class OneLineInput(Input):
             self.replace(lines[0], *self.selection)
 
 
-class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
+class FormScreen[T](ErrorBoundaryMixin, ModalScreen[T | None]):
     """A form that returns the result of `parse`, or None if cancelled.
 
     If `parse` returns a string, the form shows it as an error and stays open.

@@ -4,8 +4,6 @@
 with horizontal scrolling, cached rows, and resizing without a new layout of the screen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Mapping
 from typing import ClassVar, cast
 

@@ -1,7 +1,5 @@
 """Makes keys take effect in the order in which they were typed, however fast they arrive."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """A page of wrapped rows that uses Textual's line API. It draws only visible lines and is updated in place."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import ClassVar
 

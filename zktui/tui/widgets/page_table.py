@@ -1,7 +1,5 @@
 """The rows of a table on a page, which are fitted to its width and never wrap."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct
@@ -66,7 +64,7 @@ def build_table_lines(
         for index in range(len(columns)):
             widths[index] = max(widths[index], measure_cell(row[index]))
 
-    layout = tuple(map(_to_layout_column, columns, widths))
+    layout = tuple(map(_to_layout_column, columns, widths, strict=True))
     keeps_end = tuple(column.keeps_end for column in columns)
     return [TableLine(cells, layout, tuple(widths), indent, keeps_end) for cells in cell_rows]
 

@@ -1,7 +1,5 @@
 """The frame around a pane, and the panes that consist of one table or text with a filter."""
 
-from __future__ import annotations
-
 import math
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """A one-line prompt at the bottom of a pane, for example for a filter or a path."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """A confirmation dialog about something that changes while the user reads it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Makes a screen that is dismissed close itself, and no other screen."""
 
-from __future__ import annotations
-
 from functools import cached_property
 from typing import Any
 

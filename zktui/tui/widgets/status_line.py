@@ -1,7 +1,5 @@
 """Status lines with a left and a right side, fitted to the widget's width without markup or wrapping."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """What the app does while another program has its terminal."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Generator
 from contextlib import contextmanager

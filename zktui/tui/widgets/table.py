@@ -1,11 +1,9 @@
 """A table that draws only its visible rows, tracks the cursor by UID, and repaints only the rows that change."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import ClassVar, Generic, TypeVarTuple
+from typing import ClassVar
 
 from msgspec import Struct
 from rich.segment import Segment
@@ -32,7 +30,6 @@ from zktui.tui.widgets.footer import SECONDARY
 from zktui.tui.widgets.line_view import LineView
 from zktui.util.short_names import ShortNames
 
-Inputs = TypeVarTuple("Inputs")
 SortKey = tuple[int, float, str]
 SHRINK_DELAY = 10.0
 """The minimum time in seconds for which a column stays wider than its content."""
@@ -70,7 +67,7 @@ class TableRow(Struct, frozen=True):
         return matches_filter(" ".join(cell.text for cell in self.cells), query)
 
 
-class TableLayout(Generic[*Inputs]):
+class TableLayout[*Inputs]:
     """The columns of a table, each paired with the function that builds its cell from a row's inputs."""
 
     def __init__(self, *entries: tuple[Column, Callable[[*Inputs], TableCell]]) -> None:

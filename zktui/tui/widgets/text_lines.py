@@ -1,7 +1,5 @@
 """A view of plain lines with a filter. It paints only the visible ones, so it suits a text of any length."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Protects a screen from keys that were meant for the screen before it."""
 
-from __future__ import annotations
-
 import math
 from typing import ClassVar
 

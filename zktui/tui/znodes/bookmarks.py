@@ -1,7 +1,5 @@
 """The znode browser's navigation history, and its bookmarks, which persist across restarts."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -69,7 +67,7 @@ class NavigationHistory:
     def _read(self) -> Unstructured:
         try:
             return parse_object(read_regular_file(self._file).decode())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return {}
 
     def _write(self, bookmarks: dict[str, object]) -> None:

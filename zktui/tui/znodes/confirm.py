@@ -1,7 +1,5 @@
 """The browser's side of `execute_edit`: it shows the plan in a dialog and asks for confirmation there."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from itertools import islice
 from typing import NamedTuple

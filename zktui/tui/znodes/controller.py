@@ -1,7 +1,5 @@
 """Connects the znode tree widget to the ensemble: schedules reads, and applies their results."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import OrderedDict

@@ -1,7 +1,5 @@
 """Shows how two values differ. Building a diff can take seconds, so it must run in a thread."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """An edit of a value that is not written yet. The methods can take seconds, so they must run in a thread."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from zktui.tui.support.text import Span

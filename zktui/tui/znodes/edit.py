@@ -1,14 +1,12 @@
 """The browser's actions that change znodes: create, edit, set the ACL, delete and undo."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shlex
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial
-from typing import Literal, TypeVar
+from typing import Literal
 
 from textual.app import App
 
@@ -32,7 +30,6 @@ from zktui.znodes.errors import ChangeRefusedError, ProtectedZnodesError
 from zktui.znodes.fetch import fetch_znode
 from zktui.znodes.progress import DEFAULT_RATE, Progress
 
-T = TypeVar("T")
 EPHEMERAL_NOTE = "It exists until zktui exits or loses its session."
 MAX_NOTIFIED = 2
 """The maximum number of entries of each list in a notification."""
@@ -160,7 +157,7 @@ class ZnodeEditor:
             return False
         return self._report_result(await self._execute(build_undo_edit(backup), EditQuestion("undo")))
 
-    async def _read(self, label: str, work: Callable[[ZnodeClient, Progress], T]) -> T | None:
+    async def _read[T](self, label: str, work: Callable[[ZnodeClient, Progress], T]) -> T | None:
         """Return the result of `work` on a read-only session, or None after showing its error."""
 
         def run(task: ProgressTask) -> T:
@@ -169,7 +166,7 @@ class ZnodeEditor:
 
         return await self._run(label, run)
 
-    async def _compute(self, label: str, work: Callable[[], T]) -> T | None:
+    async def _compute[T](self, label: str, work: Callable[[], T]) -> T | None:
         """Return the result of `work`, which needs no session, or None if it failed or the user stopped it."""
 
         def run(task: ProgressTask) -> T:
@@ -200,7 +197,7 @@ class ZnodeEditor:
 
         return await self._run("Planning", run)
 
-    async def _run(self, label: str, work: Callable[[ProgressTask], T]) -> T | None:
+    async def _run[T](self, label: str, work: Callable[[ProgressTask], T]) -> T | None:
         # The screen returns an error as a string, so the tuple keeps a result from being taken for one.
         result = await self._app.push_screen_wait(ProgressScreen(label, lambda task: (work(task),)))
         if isinstance(result, str):

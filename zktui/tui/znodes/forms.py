@@ -1,7 +1,5 @@
 """The znode browser's forms: the connection, a new znode, and an ACL."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The znode browser's pane: a lazily loaded tree, and the data and stat of the selected znode."""
 
-from __future__ import annotations
-
 from functools import cached_property
 from typing import TYPE_CHECKING, ClassVar, Self
 

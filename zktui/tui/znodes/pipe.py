@@ -1,7 +1,5 @@
 """Pipes a znode's value through a shell command. The value is standard input, never part of the command line."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,11 +1,9 @@
 """The screen that runs a read or a change in a thread, and shows its progress."""
 
-from __future__ import annotations
-
 import queue
 from collections.abc import Callable
 from contextlib import suppress
-from typing import ClassVar, Generic, Protocol, TypeVar
+from typing import ClassVar, Protocol
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
@@ -23,7 +21,6 @@ from zktui.util.concurrency import DaemonThreadPool
 from zktui.znodes.errors import ChangeRefusedError, InvalidExportError, StorageError
 from zktui.znodes.progress import Progress, StoppedError
 
-T = TypeVar("T")
 PROGRESS_INTERVAL = 0.3
 """Seconds before the progress first appears, and between its updates."""
 
@@ -47,7 +44,7 @@ class DialogRequested(Message):
         self.answer = queue.SimpleQueue[bool]()
 
 
-class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
+class ProgressScreen[T](CancelOnRemoveMixin, ModalScreen[T | str]):
     """Runs one function in a thread. The result is its return value, or a message that explains its failure."""
 
     ERROR_SUBJECT = "The progress dialog"

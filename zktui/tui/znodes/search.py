@@ -1,7 +1,5 @@
 """The screen that walks a subtree, to search its names and values or to total its sizes."""
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The znode browser's tools. Each prompts for its input, and then runs in a worker."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial

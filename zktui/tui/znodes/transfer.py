@@ -1,7 +1,5 @@
 """The browser's subtree actions: copy, move, export, and compare with a subtree, member, ensemble or export."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack, closing
 from functools import partial

@@ -1,7 +1,5 @@
 """The znode tree widget, built on Textual's line API. It reads nothing, and posts messages for missing data."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Hashable, Iterable, Sequence
 from typing import ClassVar

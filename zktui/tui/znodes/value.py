@@ -3,8 +3,6 @@
 `DataView` renders the rows (text, JSON, hex or a stat) with Textual's line API.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import time

@@ -1,7 +1,5 @@
 """Watches the open branches of the znode tree for changes, so that they need not be polled."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Collection

@@ -1,7 +1,5 @@
 """The kinds of change that plans and backups record, and the znodes that they leave out."""
 
-from __future__ import annotations
-
 import enum
 from typing import NamedTuple
 

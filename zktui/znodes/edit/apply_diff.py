@@ -1,7 +1,5 @@
 """The edit that applies chosen differences from another subtree, member, ensemble or export."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 

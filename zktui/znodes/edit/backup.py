@@ -4,8 +4,6 @@ After a header, each batch has one line per change and then a line with its outc
 not at all. A batch without an outcome line was sent, and its result is unknown.
 """
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import json
@@ -185,7 +183,7 @@ def _read_header(file: Path) -> Backup | None:
             created_at=float(header["at"]),
             undone=undone,
         )
-    except (OSError, ValueError, TypeError, KeyError, RecursionError):
+    except OSError, ValueError, TypeError, KeyError, RecursionError:
         return None
 
 
@@ -208,7 +206,7 @@ def read_entries(backup: Backup) -> Iterator[BackupEntry | SkippedZnode]:
                     batch = []
                 else:
                     batch.append(_decode_entry(row, number))
-            except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+            except ValueError, TypeError, KeyError, AttributeError, RecursionError:
                 if line.endswith(b"\n") and line.strip():  # an unfinished last line was never acted on
                     yield SkippedZnode(f"line {number} of backup {backup.id}", "it is damaged")
     yield from batch

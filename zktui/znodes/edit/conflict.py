@@ -1,7 +1,5 @@
 """Merges an edited text with the one that another client has written in the meantime."""
 
-from __future__ import annotations
-
 from zktui.util.line_diff import LineMatcher
 
 OURS_MARKER = "<<<<<<< yours"

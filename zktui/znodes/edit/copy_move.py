@@ -1,7 +1,5 @@
 """The edits for `cp` and `mv`, within one ensemble."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError, ZnodeErrorReason

@@ -1,7 +1,5 @@
 """The edit for `rm`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError, ZnodeErrorReason

@@ -1,7 +1,5 @@
 """The plan and the result of a znode change, which the command line and the browser both render."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from itertools import islice
 from typing import NamedTuple

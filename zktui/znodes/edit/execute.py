@@ -1,7 +1,5 @@
 """The only code path that changes znodes: plan, check the guards, show, confirm, back up and apply."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from contextlib import ExitStack, closing, suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """The edit for `import`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 

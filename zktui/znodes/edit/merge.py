@@ -1,7 +1,5 @@
 """Compares records with the znodes below a target path, and computes the operations that copy them there."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Iterator
 from typing import Literal, NamedTuple

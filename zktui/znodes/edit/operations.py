@@ -1,7 +1,5 @@
 """The operations that a command passes to `execute_edit`: at most one for each znode, in any order."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, NamedTuple

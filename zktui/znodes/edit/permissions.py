@@ -1,7 +1,5 @@
 """Predicts what an ACL permits the current session to do, following the server's `checkACL`."""
 
-from __future__ import annotations
-
 import ipaddress
 from functools import cached_property, lru_cache
 

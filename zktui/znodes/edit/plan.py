@@ -1,7 +1,5 @@
 """The plan of an edit: its steps, and the totals and warnings that the user sees before confirming."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple, Self

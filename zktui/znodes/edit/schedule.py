@@ -7,8 +7,6 @@ the stack, because its requests depend on what happens to its children:
 - A parent of recreated sequential znodes has its sequence counter advanced past them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Edits for `set`, `create` and `acl`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.interfaces.znodes import AclEntry, ZnodeClient, ZnodeError, ZnodeErrorReason

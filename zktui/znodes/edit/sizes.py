@@ -1,7 +1,5 @@
 """The size of a change on the wire. A server closes the connection of a client that sends too much."""
 
-from __future__ import annotations
-
 from zktui.core.interfaces.znodes import CreateOp, SetDataOp, ZnodeOp
 
 MAX_REQUEST_BYTES = 1_048_575

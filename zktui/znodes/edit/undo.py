@@ -1,7 +1,5 @@
 """The edit for `undo`: it returns each znode of a backup to its earlier state, unless it has been changed since."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import cached_property

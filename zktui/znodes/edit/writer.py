@@ -1,7 +1,5 @@
 """Sends a plan's steps in transactions, each after its backup is on disk. No other module writes to znodes."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress

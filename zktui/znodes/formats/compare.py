@@ -1,7 +1,5 @@
 """Chooses the texts that show how two values differ. Whether they differ is decided by their bytes alone."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from zktui.znodes.formats.detect import MAX_DECOMPRESSED_BYTES, DecodedValue, decode_layers

@@ -1,7 +1,5 @@
 """Detects the encoding layers and the format of a value from its content alone, such as `base64 › gzip › json`."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import bz2
@@ -187,7 +185,7 @@ def _unwrap_layer(data: bytes) -> _Layer | None:
         decompressor = create_decompressor()
         try:
             content = decompressor.decompress(data, MAX_DECOMPRESSED_BYTES + 1)
-        except (zlib.error, OSError, EOFError, ValueError, lzma.LZMAError):
+        except zlib.error, OSError, EOFError, ValueError, lzma.LZMAError:
             continue
         is_too_large = len(content) > MAX_DECOMPRESSED_BYTES
         if decompressor.eof or is_too_large:
@@ -204,7 +202,7 @@ def _decode_base64(data: bytes) -> bytes | None:
     normalized = b"".join(data.split()).translate(bytes.maketrans(b"-_", b"+/"))
     try:
         content = base64.b64decode(normalized + b"=" * (-len(normalized) % 4), validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return None
 
     is_compressed = any(matches(content) for _, matches, _ in _COMPRESSION_FORMATS)
@@ -263,7 +261,7 @@ def detect_text_format(text: str) -> str:
     if text.lstrip().startswith(("{", "[")):
         try:
             json.loads(text, parse_int=str)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return "text"
         return "json"
     if _XML_PATTERN.match(text) and text.rstrip().endswith(">"):

@@ -3,8 +3,6 @@
 `decode_value` is for display, and may drop bytes. A layer is removed here only if it can be put back without loss.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable
 from typing import NamedTuple

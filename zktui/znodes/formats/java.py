@@ -1,7 +1,5 @@
 """Renders Java serialization from its structure alone. Nothing is deserialized or executed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 # The type codes of java.io.ObjectStreamConstants.

@@ -1,7 +1,5 @@
 """Indents and compacts JSON. Only the white space between tokens changes."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator
@@ -53,7 +51,7 @@ def _can_parse(text: str) -> bool:
     try:
         # The hooks keep nothing, accept an integer of any length, and let other threads run.
         json.loads(text, parse_int=lambda _: None, object_pairs_hook=lambda _: None)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
     return True
 

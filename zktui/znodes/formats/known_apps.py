@@ -1,7 +1,5 @@
 """Describes the znodes of well-known applications from their path and value, such as `Kafka broker 1`."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping, Sequence
@@ -32,7 +30,7 @@ def _parse_fields(text: str) -> Fields:
         return {}
     try:
         document: object = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return get_mapping(document)
 

@@ -1,7 +1,5 @@
 """Recognizes and renders a protobuf message without its schema."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple

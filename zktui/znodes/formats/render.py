@@ -1,7 +1,5 @@
 """Renders a znode's data and stat as rows of text, without Textual. The widgets make the text printable."""
 
-from __future__ import annotations
-
 import enum
 import re
 from collections.abc import Iterator, Sequence
@@ -210,7 +208,7 @@ def format_stat_time(millis: int, now: float | None = None) -> str:
         return "not recorded"
     try:
         local_time = datetime.fromtimestamp(millis / 1000, UTC).astimezone()
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return f"{millis} ms"
     zone = f" {local_time:%Z}" if local_time.utcoffset() else "Z"
     age = "" if now is None else f", {format_age(now - millis / 1000)} ago"

@@ -1,7 +1,5 @@
 """Finds out whether an edit has broken a value's JSON, XML or YAML. Nothing is constructed or expanded."""
 
-from __future__ import annotations
-
 import json
 from xml.parsers import expat
 

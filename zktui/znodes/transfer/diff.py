@@ -1,7 +1,5 @@
 """Compares two subtrees, members, ensembles or export files while both are being read."""
 
-from __future__ import annotations
-
 import enum
 import os.path
 import shlex

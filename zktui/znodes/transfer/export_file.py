@@ -1,7 +1,5 @@
 """Writes export files atomically, and loads them in walk order."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import os
@@ -108,7 +106,7 @@ def _is_complete_export(file: Path) -> bool:
     try:
         with file.open("rb") as stream:
             return not any(record.read_error or is_masked(record.acl) for _, record in _read_records(stream))
-    except (OSError, InvalidExportError):
+    except OSError, InvalidExportError:
         return False
 
 
@@ -136,7 +134,7 @@ def _read_records(stream: IO[bytes]) -> Iterator[tuple[int, ZnodeRecord]]:
         try:
             read_line = partial(source.readline, MAX_LINE_BYTES + 1)
             yield from decode_export(iter(read_line, b""))
-        except (EOFError, zlib.error, gzip.BadGzipFile):
+        except EOFError, zlib.error, gzip.BadGzipFile:
             raise InvalidExportError("The export is damaged or truncated: it cannot be decompressed.") from None
 
 

@@ -4,12 +4,10 @@ The first line names the format and the last holds the count, so that a truncate
 is UTF-8 and `base64` otherwise; a znode with neither has null data. The open ACL is omitted.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import TypeVar, cast
+from typing import cast
 
 from msgspec import Struct
 
@@ -36,7 +34,6 @@ _MISTAKEN_DATA_KEYS = {"content", "data", "value"}
 _TYPE_NAMES: dict[type, str] = {str: "a string", list: "a list of strings", int: "a whole number"}
 
 Fields = Mapping[str, object]
-T = TypeVar("T")
 
 
 class ZnodeRecord(Struct, frozen=True):
@@ -209,7 +206,7 @@ def _decode_acl(document: Fields, line: int) -> tuple[AclEntry, ...] | None:
         raise InvalidExportError(f'Line {line} has an invalid "acl": {error}') from None
 
 
-def _get_field(document: Fields, key: str, expected: type[T], line: int) -> T | None:
+def _get_field[T](document: Fields, key: str, expected: type[T], line: int) -> T | None:
     """Return the field, or None if it is absent or null. Raises `InvalidExportError` if it has another type."""
     value = document.get(key)
     if value is not None and type(value) is not expected:

@@ -1,7 +1,5 @@
 """Sample log lines and unfinished runs for the commands that print them."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Sessions on a fake cluster for `zktui status`, and the capture of its output."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The output, exit code and chapter selection of `zktui check`."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.ui.fakes import FakeWorld

@@ -1,7 +1,5 @@
 """The output of `zktui drill`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """`zktui incident`, run on a fake session."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`incident`, `logs` and the screen do not present incomplete or duplicate evidence as fact."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`zktui logs`, run on a fake session."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

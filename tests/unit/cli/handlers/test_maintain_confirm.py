@@ -1,7 +1,5 @@
 """The confirmation prompt of `zktui maintain` on a plain terminal."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

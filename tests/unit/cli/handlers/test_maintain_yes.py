@@ -1,7 +1,5 @@
 """The findings that `zktui maintain --yes` acknowledges in advance."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, make_drain_plan, make_world

@@ -1,7 +1,5 @@
 """Argument parsing, text formatting and exit codes of the headless commands."""
 
-from __future__ import annotations
-
 import argparse
 from operator import itemgetter
 

@@ -1,7 +1,5 @@
 """`zktui --plain` answers `?` itself."""
 
-from __future__ import annotations
-
 from tests.ui.fakes import FakeWorld
 from tests.unit.core.diagnosis.faults import back_off, make_world
 from zktui.cli.handlers import plain

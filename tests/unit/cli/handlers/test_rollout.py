@@ -1,7 +1,5 @@
 """Parsing, confirmation, errors and output of `zktui deploy`, `rollout` and `set-resources`."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from unittest.mock import Mock

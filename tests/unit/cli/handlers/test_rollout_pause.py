@@ -1,7 +1,5 @@
 """`zktui rollout pause` and `resume` on a simulated cluster."""
 
-from __future__ import annotations
-
 import json
 from typing import Any, cast
 from unittest.mock import Mock

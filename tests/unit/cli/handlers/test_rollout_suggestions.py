@@ -1,7 +1,5 @@
 """Runs the commands that a rollout suggests, on the simulated cluster in the state in which they were printed."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from unittest.mock import AsyncMock, Mock

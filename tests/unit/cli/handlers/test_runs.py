@@ -1,7 +1,5 @@
 """The text and JSON output of `zktui runs`, and the gap lines of `zktui probe`."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Gives every front end the same pod and Events, as the API server sends them, and compares what they say."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 

@@ -1,7 +1,5 @@
 """`zktui status` reports unreadable data as unknown, never as zero, "none" or healthy."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

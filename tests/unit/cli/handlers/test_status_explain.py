@@ -1,7 +1,5 @@
 """`zktui status --explain` shows how each workload was classified, and why."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`zktui status` on standalone servers, on members that are unknown, and on a slow first contact over TLS."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

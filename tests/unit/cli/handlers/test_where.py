@@ -1,7 +1,5 @@
 """The output of `zktui where`, and how `resume` and `abort` select and check a run."""
 
-from __future__ import annotations
-
 import json
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """A scriptable fake of the Kubernetes API server, which runs in a thread on loopback."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

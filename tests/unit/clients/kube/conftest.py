@@ -1,7 +1,5 @@
 """Fixtures and helpers for the Kubernetes client tests: a fake API server and connections to it."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections import deque

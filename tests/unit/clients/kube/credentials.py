@@ -1,7 +1,5 @@
 """Builds tokens and credential plugins."""
 
-from __future__ import annotations
-
 import base64
 import json
 import stat

@@ -4,8 +4,6 @@
 the word PLANTED, which must not appear in any output.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 

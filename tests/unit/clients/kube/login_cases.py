@@ -1,7 +1,5 @@
 """Authentication cases with kubectl's behavior for each, in the format of `kubeconfig_cases.py`."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A threaded fake proxy on loopback that supports every scheme kubectl does and forwards to one fixed port."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import selectors

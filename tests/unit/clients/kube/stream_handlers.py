@@ -1,7 +1,5 @@
 """Handlers with which the fake API server serves or refuses exec and port-forward requests."""
 
-from __future__ import annotations
-
 import json
 import socket
 from types import SimpleNamespace

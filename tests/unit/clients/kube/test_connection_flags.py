@@ -1,7 +1,5 @@
 """Tests for the kubectl flags that select, from the user's shell, the cluster that zktui is connected to."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

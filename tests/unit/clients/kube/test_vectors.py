@@ -1,7 +1,5 @@
 """Tests that zktui decodes the replies recorded from a real API server in tests/vectors."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable

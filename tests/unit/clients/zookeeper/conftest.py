@@ -1,7 +1,5 @@
 """Fixtures for scripted servers, and for real ZooKeeper if Java is available."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

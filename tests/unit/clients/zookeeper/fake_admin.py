@@ -1,7 +1,5 @@
 """Fakes for members with unusual client ports: a Dialer keyed by port, and a scripted AdminServer."""
 
-from __future__ import annotations
-
 import errno
 import json
 import socket

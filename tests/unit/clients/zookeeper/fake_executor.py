@@ -1,7 +1,5 @@
 """A fake executor for containers that have a ZooKeeper process and a zoo.cfg."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Older ZooKeeper releases and optional libraries, fetched once with Maven into the user's cache."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import tempfile

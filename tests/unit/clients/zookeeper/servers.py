@@ -1,7 +1,5 @@
 """Test servers: real ZooKeeper on loopback, scripted socket servers, and a Dialer for both."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

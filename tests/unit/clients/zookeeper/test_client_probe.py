@@ -1,7 +1,5 @@
 """Tests for the client probe on three real ZooKeeper servers: its measurements, its cost and its cleanup."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import threading

@@ -1,7 +1,5 @@
 """Tests for the write check on three real ZooKeeper servers, including its cleanup after cancellation."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import time

@@ -1,7 +1,5 @@
 """Tests for the znode client against real servers: batched reads, transactions and the choice of a server."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Iterator

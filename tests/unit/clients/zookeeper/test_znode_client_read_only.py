@@ -1,7 +1,5 @@
 """Tests for a member that has no quorum and serves clients in read-only mode."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

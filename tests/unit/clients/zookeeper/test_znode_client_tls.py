@@ -1,7 +1,5 @@
 """Tests for the znode client over mutual TLS, and for SASL DIGEST-MD5."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A TLS-only server, and a proxy that terminates TLS in front of a real one."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import ssl

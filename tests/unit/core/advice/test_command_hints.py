@@ -1,7 +1,5 @@
 """Tests for the kubectl and zktui command lines that are suggested to the user."""
 
-from __future__ import annotations
-
 import pytest
 
 from zktui.core.advice import command_hints

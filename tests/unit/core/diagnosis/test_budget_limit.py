@@ -1,7 +1,5 @@
 """Tests for the limit of the PDB that zktui advises, and that `status`, `check` and the review agree on it."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

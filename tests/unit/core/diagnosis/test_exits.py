@@ -1,7 +1,5 @@
 """Tests for the verdict on why a container ended."""
 
-from __future__ import annotations
-
 import pytest
 
 from zktui.core.diagnosis.exits import ExitKind, is_probe_kill, judge_exit

@@ -1,7 +1,5 @@
 """The advice for a lost quorum names the members to bring back, and never rests on unknown data."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

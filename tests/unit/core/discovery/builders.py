@@ -1,7 +1,5 @@
 """Builders of ensembles whose members have several owners or namespaces."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

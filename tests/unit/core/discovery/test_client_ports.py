@@ -1,7 +1,5 @@
 """Tests for inferring a server's listen ports from the conventions of charts and images."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

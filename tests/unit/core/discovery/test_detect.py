@@ -1,7 +1,5 @@
 """Tests for detecting ZooKeeper server containers by image and command, in their many spellings."""
 
-from __future__ import annotations
-
 import random
 import time
 

@@ -1,7 +1,5 @@
 """Tests for server detection in whole pods, as charts, operators and custom manifests define them."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

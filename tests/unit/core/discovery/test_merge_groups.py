@@ -1,7 +1,5 @@
 """Tests for merging owner groups into ensembles, and for the names of the merged ensembles."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 

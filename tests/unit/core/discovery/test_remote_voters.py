@@ -1,7 +1,5 @@
 """Tests for ensembles whose members run in several namespaces."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tests.unit.core.discovery.builders import NOW, make_part, make_reports

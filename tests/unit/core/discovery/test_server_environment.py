@@ -1,7 +1,5 @@
 """Tests for detection by `ZOO_SERVERS`, space-separated flag values, and the client port's address."""
 
-from __future__ import annotations
-
 import pytest
 
 from zktui.core.discovery.client_ports import infer_listen_ports, parse_listen_ports

@@ -1,7 +1,5 @@
 """Tests for detecting ensembles among StatefulSets."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.core.builders import make_statefulset

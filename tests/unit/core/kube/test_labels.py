@@ -1,7 +1,5 @@
 """Tests for label selectors and tolerations."""
 
-from __future__ import annotations
-
 import pytest
 
 from zktui.core.kube.labels import Requirement, Selector

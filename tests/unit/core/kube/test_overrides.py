@@ -1,7 +1,5 @@
 """Tests for the annotations and configuration rules that override the detection of a workload."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

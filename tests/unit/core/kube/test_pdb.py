@@ -1,7 +1,5 @@
 """Tests that eviction predictions follow the PDB rules of the API server's eviction handler."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.core.builders import make_budget, make_pod

@@ -1,7 +1,5 @@
 """Tests for parsing Kubernetes quantities, and for the canonical form that the API server stores."""
 
-from __future__ import annotations
-
 from decimal import Decimal
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the exceptions and arguments of JSON layouts."""
 
-from __future__ import annotations
-
 import json
 import random
 

@@ -1,7 +1,5 @@
 """Tests for `LogRing`, the bounded buffer of log lines."""
 
-from __future__ import annotations
-
 import pytest
 
 from zktui.core.logs.log_buffer import LogLine, LogRing

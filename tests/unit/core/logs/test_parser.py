@@ -1,7 +1,5 @@
 """Tests for parsing the log formats of the common ZooKeeper images."""
 
-from __future__ import annotations
-
 import random
 import time
 

@@ -1,7 +1,5 @@
 """Tests for the choice of the lines that are quoted from a log."""
 
-from __future__ import annotations
-
 import json
 import random
 

@@ -1,7 +1,5 @@
 """Tests for inferring a leader that reports itself as not serving (`leaderServes=no`) and has no AdminServer."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Tests of which pods count as lingering."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.core.builders import make_pod

@@ -1,7 +1,5 @@
 """Tests for evaluating the quorum from the members' own reports."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Tests for hierarchical quorums, against ZooKeeper's own verifier and a naive reference implementation."""
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Collection, Iterator

@@ -1,7 +1,5 @@
 """Tests for matching pods to servers: by the reported server ID first, and by host name only without one."""
 
-from __future__ import annotations
-
 import ipaddress
 import random
 from collections.abc import Sequence

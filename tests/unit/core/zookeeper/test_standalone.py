@@ -1,7 +1,5 @@
 """Tests that a standalone member of an ensemble with several voters counts as a voter that is not serving."""
 
-from __future__ import annotations
-
 from tests.unit.core.builders import make_config, make_members
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, check_removal, evaluate_quorum
 from zktui.core.zookeeper.standalone import find_standalone_members

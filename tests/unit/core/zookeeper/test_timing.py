@@ -1,7 +1,5 @@
 """Tests for reading `tickTime` and its limits from charts, images and servers."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for members with different voter lists. A removal is checked against each remaining member's own list."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import combinations, product
 

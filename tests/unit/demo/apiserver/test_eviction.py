@@ -1,7 +1,5 @@
 """Tests of the eviction subresource: each response of the real handler, and its effect on the PDB and the pod."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

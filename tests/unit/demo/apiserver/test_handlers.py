@@ -1,7 +1,5 @@
 """Tests of the HTTPS API: authentication, discovery, lists, writes, deletions, access reviews and errors."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

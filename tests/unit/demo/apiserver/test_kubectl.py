@@ -1,7 +1,5 @@
 """Tests of the real kubectl against the demo API server. They are skipped if kubectl is not installed."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests of protobuf decoding, with bodies built field by field as Kubernetes clients build them."""
 
-from __future__ import annotations
-
 import pytest
 
 from zktui.demo.apiserver.protobuf import decode

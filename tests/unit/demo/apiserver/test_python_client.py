@@ -1,7 +1,5 @@
 """Tests of the official Python client against the demo API server: calls, watches, exec and port-forward."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import threading

@@ -1,7 +1,5 @@
 """Tests of server-side apply: field ownership, conflicts, force, and the removal of fields without an owner."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests of logs, exec and port-forward with raw HTTP and WebSocket clients."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator

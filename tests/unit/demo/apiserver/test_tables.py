@@ -1,7 +1,5 @@
 """Tests of the `kubectl get` columns: pod status, ages and selectors."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests that invalid objects and options are rejected with a Status, and that no stored object stops a controller."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 from pathlib import Path

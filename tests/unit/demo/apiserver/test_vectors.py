@@ -1,7 +1,5 @@
 """Tests that replay recorded requests against the demo API server and compare the responses with a real server's."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 from collections.abc import AsyncIterator, Callable, Generator

@@ -1,7 +1,5 @@
 """Tests of watches over HTTPS: ordering, selectors, bookmarks, initial events, tables and termination."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging
@@ -16,7 +14,7 @@ from tests.unit.demo.conftest import Object
 from zktui.demo.storage.store import ObjectStore
 
 PODS = "/api/v1/namespaces/default/pods"
-EventStream = AsyncGenerator[Object, None]
+EventStream = AsyncGenerator[Object]
 OpenWatch = Callable[..., EventStream]
 
 

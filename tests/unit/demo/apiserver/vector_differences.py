@@ -1,7 +1,5 @@
 """The only differences allowed between the demo API server and a real one, each with its reason."""
 
-from __future__ import annotations
-
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Tests of the controllers for PDBs, endpoints, PVCs, nodes and garbage collection."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

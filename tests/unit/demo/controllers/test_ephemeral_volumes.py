@@ -1,7 +1,5 @@
 """Tests of generic ephemeral volumes, through the controllers that take part."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from zktui.demo.controllers.ephemeral_volumes import EphemeralVolumeController

@@ -1,7 +1,5 @@
 """Tests of pod scheduling, and of the scheduler's messages for unschedulable pods."""
 
-from __future__ import annotations
-
 from decimal import Decimal
 from typing import Any
 

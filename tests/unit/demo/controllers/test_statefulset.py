@@ -1,7 +1,5 @@
 """Tests of the StatefulSet controller, with pod readiness set by the test."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

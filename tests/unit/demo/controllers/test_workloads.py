@@ -1,7 +1,5 @@
 """Tests of Deployments, ReplicaSets, custom sets and their PDBs, with pod readiness set by the test."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

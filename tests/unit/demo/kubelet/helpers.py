@@ -1,7 +1,5 @@
 """Helpers for the tests of commands that run in a container."""
 
-from __future__ import annotations
-
 from zktui.demo.kubelet.container import RunningContainer
 from zktui.demo.kubelet.exec_commands import start_command
 

@@ -1,7 +1,5 @@
 """One node with its kubelet, for tests that run pods."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from pathlib import Path

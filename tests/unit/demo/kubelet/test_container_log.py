@@ -1,7 +1,5 @@
 """Tests that the demo serves logs like the kubelet (validateContainerLogStatus, GetContainerLogs, ReadLogs in 1.37)."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests that the emulated system commands print the same output as those of the official image."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Tests that the demo's emulated shell and filters give the same results as this machine's real programs."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 from types import SimpleNamespace

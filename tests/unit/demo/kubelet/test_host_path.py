@@ -1,7 +1,5 @@
 """Tests of hostPath volumes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that members map ZooKeeper's classes from a class data sharing archive, if Java supports it."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests of the kubelet with real processes but no Java: pods that sleep, and fake ZooKeeper servers."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """Tests that a demo container lingers as the manifest's start script does, with and without namespaces."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import time

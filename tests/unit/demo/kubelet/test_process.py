@@ -1,7 +1,5 @@
 """Tests with real processes: children that cannot outlive their parent, container logs, and the state directory."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

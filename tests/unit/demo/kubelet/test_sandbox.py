@@ -1,7 +1,5 @@
 """Tests of containers in Linux namespaces, with real processes but no Java, and of the fallback without namespaces."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

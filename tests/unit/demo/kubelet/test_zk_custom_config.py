@@ -1,7 +1,5 @@
 """Tests of zoo.cfg from pod annotations, both as the server reads it and as it appears in the container."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

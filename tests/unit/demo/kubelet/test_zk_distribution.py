@@ -1,7 +1,5 @@
 """Tests of locating Java and ZooKeeper, with fake programs and jars."""
 
-from __future__ import annotations
-
 import zipfile
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests that a pod's command yields zoo.cfg and myid, and that the manifest's script writes the same files."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests of JSON Patch (RFC 6902), JSON Merge Patch (RFC 7386) and Kubernetes' strategic merge patch."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

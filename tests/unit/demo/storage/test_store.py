@@ -1,7 +1,5 @@
 """Tests of the object store: versions, generations, conflicts, graceful deletion, history and past states."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Moments of a run during the drain, and helpers that take a node's next step."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_budget

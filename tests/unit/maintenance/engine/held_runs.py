@@ -1,7 +1,5 @@
 """Starts a run that holds a drained node, and breaks the quorum meanwhile."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.unit.maintenance.engine.helpers import engine_at_step

@@ -1,7 +1,5 @@
 """Helpers for engine tests: starting and awaiting runs, and changing the cluster from outside a run."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Moments of a run after the drain: the hold, the node's work, the node checks and the uncordon."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tests.unit.maintenance.cases import NOW, THREE, make_other_pod, seen

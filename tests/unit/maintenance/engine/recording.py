@@ -1,7 +1,5 @@
 """A harness that records a run's Events and its use of the client probe."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Scripted runs of the state machine, with hooks that inject an event at a chosen moment."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, FaultProfile, Schedule, read_snapshot

@@ -1,7 +1,5 @@
 """Tests of cordons: their node annotations, and finding a cordon's owner after a lost reply."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

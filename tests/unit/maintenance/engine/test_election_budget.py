@@ -1,7 +1,5 @@
 """Tests that a run causes no more elections than its plan stated, unless the user accepts them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of the state machine between evictions: fresh reads, handling of rejections, and eviction order."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests of how the servers' counters add up, including random histories that a model of the ensemble judges."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of a run that loses its Lease, or cannot renew it."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Tests of cordoning and uncordoning a single node manually, outside a run."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of the spare voter count, the time since a run degraded its ensemble, and the journal's quorum events."""
 
-from __future__ import annotations
-
 import re
 from itertools import pairwise
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests, in virtual time, of what a run records: the client probe's results, Kubernetes Events and the report."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

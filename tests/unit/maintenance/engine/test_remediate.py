@@ -1,7 +1,5 @@
 """Tests that a remediation that replaces a member passes the same gates as an eviction."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

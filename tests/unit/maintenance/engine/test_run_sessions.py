@@ -1,7 +1,5 @@
 """Tests, in virtual time, of the expired sessions in a run's state, ending, journal and report."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests of the engine and the maintenance service in virtual time, from the review to the end of a run."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

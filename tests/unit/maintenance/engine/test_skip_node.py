@@ -1,7 +1,5 @@
 """Tests of skipping a node: nothing more is evicted from it, and the run's own cordon is removed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Tests of the state machine's transitions, one scenario at a time, driven without asyncio."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Tests that an uncordon needs no quorum. It requires only the run's own cordon, the same node and the Lease."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that servers of no known ensemble block a plan until acknowledged, and are evicted one at a time."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

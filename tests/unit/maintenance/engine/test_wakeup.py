@@ -1,7 +1,5 @@
 """Tests that a watched change wakes a waiting run at once, only for the run's own ensembles, and only to read."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager

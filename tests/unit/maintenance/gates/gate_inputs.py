@@ -1,7 +1,5 @@
 """The snapshots and requests on which tests evaluate the gates."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Clusters in which a member is Pending, because its volume is bound to a node that is gone."""
 
-from __future__ import annotations
-
 from tests.unit.maintenance.cases import THREE, bind_to, with_claim
 from tests.unit.maintenance.plan_helpers import make_world
 from tests.unit.maintenance.schedules.runner import read_snapshot

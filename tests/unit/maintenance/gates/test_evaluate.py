@@ -1,7 +1,5 @@
 """Tests of the six gates, one rule at a time."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

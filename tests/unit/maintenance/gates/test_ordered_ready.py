@@ -1,7 +1,5 @@
 """Tests that under OrderedReady a pod is recreated only while all lower ordinals are Ready."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

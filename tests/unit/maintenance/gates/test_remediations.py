@@ -1,7 +1,5 @@
 """Tests of remediations, which each require their own confirmation and are rejected whenever they could cause harm."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

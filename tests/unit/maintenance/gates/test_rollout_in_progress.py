@@ -1,7 +1,5 @@
 """Tests of the No rollout gate during a StatefulSet update: active rollouts, held updates and minReadySeconds."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

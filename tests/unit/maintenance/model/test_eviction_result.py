@@ -1,7 +1,5 @@
 """Tests of how each reply to an eviction is classified, and of the retry delays."""
 
-from __future__ import annotations
-
 import pytest
 
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, StatusCause, Success

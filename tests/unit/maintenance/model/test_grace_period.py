@@ -1,7 +1,5 @@
 """Tests that `--grace-period 0`, which deletes a pod whose server may still be running, never applies to a member."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

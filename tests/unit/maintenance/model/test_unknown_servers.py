@@ -1,7 +1,5 @@
 """Tests of identifying an unknown ZooKeeper server's successor, and of storing its tracker in the Lease."""
 
-from __future__ import annotations
-
 import json
 import random
 from typing import Any

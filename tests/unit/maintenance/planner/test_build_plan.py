@@ -1,7 +1,5 @@
 """Tests for building a plan: its node order, its simulation and its findings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

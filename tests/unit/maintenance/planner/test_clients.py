@@ -1,7 +1,5 @@
 """Tests of what the review and the report say that clients can expect."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for selecting nodes by label and by the ensemble members that they host."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the plan's simulation: repeated moves, the cost of each step, node order and client impact."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

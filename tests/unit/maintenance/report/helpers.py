@@ -1,7 +1,5 @@
 """Builds the journal events that a report is made from, and reads the report."""
 
-from __future__ import annotations
-
 from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.document import build_report_document
 from zktui.util.document import Fields, to_raw_text

@@ -1,7 +1,5 @@
 """Tests that the report of an interrupted and resumed run gives no figures for the time that was not watched."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

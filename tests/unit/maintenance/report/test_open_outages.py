@@ -1,7 +1,5 @@
 """Tests that reports count an open outage up to the last poll, and never show unknown or late replies as an outage."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests for reports built from synthetic journals: outage bounds, hostile text, and torn or foreign files."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

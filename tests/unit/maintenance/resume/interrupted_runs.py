@@ -1,7 +1,5 @@
 """Starts a run on the simulated cluster, kills it, and lets another service finish it."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Moments at which a run was interrupted, with the record and the journal to restore it from."""
 
-from __future__ import annotations
-
 from tests.unit.maintenance.cases import HOLDER, RUN_ID, THREE, TIMESTAMP, make_other_pod
 from zktui.core.kube.objects import NodeInfo
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkOutcome

@@ -1,7 +1,5 @@
 """Tests for finding unfinished runs from local journals, which may be of any cluster, when Leases do not show them."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests for how `MaintenanceService` finds, takes over and resumes unfinished runs, in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

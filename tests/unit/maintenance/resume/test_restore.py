@@ -1,7 +1,5 @@
 """Tests that a run killed at any point can be resumed from its Lease, on the same machine or on another."""
 
-from __future__ import annotations
-
 import functools
 
 import pytest

@@ -4,8 +4,6 @@ A generator that never brings a run into a state proves nothing about that state
 name.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Each scripts one path, and its seed decides the rest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

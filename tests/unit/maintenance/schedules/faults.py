@@ -1,7 +1,5 @@
 """The faults and user commands that a schedule injects into the cluster and the run at random times."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Helpers shared by the tests that run random schedules."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from typing import Any

@@ -3,8 +3,6 @@
 A violation raises an AssertionError that describes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The named mixes of faults, and the schedule for a mix and a seed."""
 
-from __future__ import annotations
-
 from tests.unit.maintenance.schedules.busy import BusySchedule
 from tests.unit.maintenance.schedules.directed import DIRECTED_SCHEDULES
 from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule

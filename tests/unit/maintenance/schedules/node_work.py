@@ -1,7 +1,5 @@
 """A random schedule for a run with --exec and --until."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 

@@ -4,8 +4,6 @@ A seed determines a schedule. The invariants (invariants.py) are checked through
 AssertionError.
 """
 
-from __future__ import annotations
-
 import heapq
 import random
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A simulated engine for random schedules: the real state machine with its own clocks, journal and network."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol

@@ -1,7 +1,5 @@
 """Killing a run's process, and resuming the run from its Lease on the same machine or on another."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Random schedules with differing voter lists or weights, and tests that they detect a wrong quorum rule."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 import pytest

@@ -4,8 +4,6 @@
 `SCHEDULES=10 pytest …` explores ten times as many. `SEED=stormy:17 pytest … -s` replays one schedule with its log.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import sys

@@ -1,7 +1,5 @@
 """Random schedules with ZooKeeper servers of no known ensemble, and tests that they detect each broken rule."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The invariants for ZooKeeper servers of no known ensemble, checked against the simulated cluster's state."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 

@@ -5,8 +5,6 @@ scheduler, and servers.py has the ZooKeeper servers. This module has the API: th
 the conversion to API objects.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Mapping

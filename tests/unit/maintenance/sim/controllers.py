@@ -4,8 +4,6 @@ They are modeled on the behavior of Kubernetes. Pods are created one at a time, 
 rolling update ignores PDBs. The disruption controller may lag behind the pods.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 

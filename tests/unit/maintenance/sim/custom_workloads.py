@@ -1,7 +1,5 @@
 """Simulated ZooKeeper servers that no StatefulSet owns, running next to the simulated cluster's ensemble."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Async fakes of the clients, backed by the simulated cluster. They run in virtual time, without threads."""
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import math
@@ -10,7 +8,6 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -52,7 +49,6 @@ from zktui.core.zookeeper.types import (
 from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE
 
-T = TypeVar("T")
 MAX_LOOP_ITERATIONS = 60
 """A task that never waits must not stop the clock."""
 
@@ -134,7 +130,7 @@ class FakeKubeClient:
     deleted_objects: set[str] = field(default_factory=set[str])
     publishes_unready_addresses: bool = True
 
-    async def _reply(self, get_value: Callable[[], T]) -> Reply[T]:
+    async def _reply[T](self, get_value: Callable[[], T]) -> Reply[T]:
         at = self.clock.now()
         await self.clock.sleep(self.delay)
         return Success(get_value(), at)
@@ -416,7 +412,7 @@ class Harness:
         ensemble_view = EnsembleView(world.get_ensemble(), members, quorum, (world.get_budget(),), world.get_config())
         return ClusterView(1, world.now, world.timestamp, {}, (ensemble_view,), (), pods, ())
 
-    async def run_until_complete(self, awaitable: Awaitable[T], timeout: float = 600.0) -> T:
+    async def run_until_complete[T](self, awaitable: Awaitable[T], timeout: float = 600.0) -> T:
         """Advance virtual time until the awaitable completes, and return its result."""
         task = asyncio.ensure_future(awaitable)
         await self.clock.advance_until(task.done, timeout)

@@ -1,7 +1,5 @@
 """Schedules in which the engine's process is killed and another engine resumes the run from its Lease."""
 
-from __future__ import annotations
-
 import heapq
 import random
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ In a scaled-up ensemble, some servers still have the voter list that they were s
 votes are unequal.
 """
 
-from __future__ import annotations
-
 import math
 import random
 

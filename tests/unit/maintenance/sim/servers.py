@@ -4,8 +4,6 @@ They are modeled on the behavior of ZooKeeper, not on the engine. Followers noti
 leader only after syncLimit. In an idle ensemble, a healthy follower's zxid stays behind its leader's epoch.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import random

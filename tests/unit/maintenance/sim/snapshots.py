@@ -3,8 +3,6 @@
 The real reader makes three rounds of parallel requests, so a snapshot never reflects a single moment.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any

@@ -4,8 +4,6 @@ They are modeled on the behavior of Kubernetes. A ReplicaSet's successor pod has
 same name. A bare pod is recreated manually or not at all.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

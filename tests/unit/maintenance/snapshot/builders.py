@@ -1,7 +1,5 @@
 """Builders of nodes and scheduled pods, for the tests of placement and capacity."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from zktui.core.kube.labels import Selector

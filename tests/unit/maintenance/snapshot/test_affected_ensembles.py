@@ -1,7 +1,5 @@
 """Tests for finding the ensembles that a maintenance affects, from the configurations that the servers report."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import cast

@@ -3,8 +3,6 @@
 Few nodes are read if there is capacity, and all of them before a review reports that there is none.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Tests that read quorum certificates from temporary files with this machine's real sh, grep, sed and openssl."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

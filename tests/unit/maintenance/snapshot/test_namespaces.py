@@ -1,7 +1,5 @@
 """Tests that a maintenance treats voters in several namespaces as one ensemble, as `status` does."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import cast
 

@@ -1,7 +1,5 @@
 """Tests for each scheduler rule that decides which nodes can take a pod. A node with unknown data is rejected."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

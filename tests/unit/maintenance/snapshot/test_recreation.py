@@ -1,7 +1,5 @@
 """Tests for members that no StatefulSet owns: successor matching, the recreation gate and PDB rules."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

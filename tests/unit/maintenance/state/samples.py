@@ -1,7 +1,5 @@
 """A machine state to store in a Lease, and random damage to its stored form."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

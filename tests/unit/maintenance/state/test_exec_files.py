@@ -1,7 +1,5 @@
 """The names and modes of the files of --exec, and the command that is stored for a resume."""
 
-from __future__ import annotations
-
 import os
 import stat
 from pathlib import Path

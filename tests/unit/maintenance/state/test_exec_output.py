@@ -1,7 +1,5 @@
 """Following and trimming the output of an --exec command, whatever it prints."""
 
-from __future__ import annotations
-
 import random
 import stat
 import subprocess

@@ -1,7 +1,5 @@
 """The --exec command as a real process: what it gets, how it is stopped, and how a later zktui finds it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Tests that the journal is durable after `append`, readable after a crash, and unusable after a failed write."""
 
-from __future__ import annotations
-
 import errno
 import os
 import re

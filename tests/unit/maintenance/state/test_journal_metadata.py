@@ -1,7 +1,5 @@
 """Tests that a run's options, as its journal and report show them, are a valid command line."""
 
-from __future__ import annotations
-
 import random
 import shlex
 

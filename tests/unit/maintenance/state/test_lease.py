@@ -1,7 +1,5 @@
 """Tests for the Lease that every operation on members shares: describing its holder, and acquiring it."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

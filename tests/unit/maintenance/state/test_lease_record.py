@@ -1,7 +1,5 @@
 """Tests for the run record in the Lease: round trips, errors for unreadable records, and its size limit."""
 
-from __future__ import annotations
-
 import json
 import random
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests that a node which zktui took out of service is put back, by the same run or by the user."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that a resumed run counts the work of its earlier processes."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests for restoring an ensemble with several owners from the run's record."""
 
-from __future__ import annotations
-
 import json
 
 from msgspec.structs import replace

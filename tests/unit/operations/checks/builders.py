@@ -1,7 +1,5 @@
 """Builders for the inventory of a healthy ensemble deployed from the manifest. Each test breaks one part."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path

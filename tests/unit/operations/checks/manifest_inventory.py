@@ -3,8 +3,6 @@
 The servers are configured by the annotations that the demo cluster reads (zktui/demo/kubelet/zk_custom_config.py).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for what the document of a report includes, and in which order."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

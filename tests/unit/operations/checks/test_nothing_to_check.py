@@ -1,7 +1,5 @@
 """Tests that a check does not pass only because it had nothing to examine."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tests.unit.operations.checks.builders import (

@@ -1,7 +1,5 @@
 """Tests for running the registered check rules."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tests.unit.operations.checks.builders import make_healthy_inventory

@@ -3,8 +3,6 @@
 Its weaknesses are reported, and no result is unknown.
 """
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

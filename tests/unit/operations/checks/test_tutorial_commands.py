@@ -1,7 +1,5 @@
 """Tests for adapting the tutorial's commands to an ensemble with other names."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

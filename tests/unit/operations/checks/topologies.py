@@ -1,7 +1,5 @@
 """Manifests of ensembles in several topologies, and the check report of each."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Fakes that extend the maintenance tests' simulated ensemble with the clients that drills need, in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Sequence

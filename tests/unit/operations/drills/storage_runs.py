@@ -1,7 +1,5 @@
 """Runs or interrupts a storage drill on the simulated ensemble."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from typing import Any

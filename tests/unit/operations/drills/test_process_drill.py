@@ -1,7 +1,5 @@
 """Tests for the drill that kills a member's server process."""
 
-from __future__ import annotations
-
 import json
 import math
 from pathlib import Path

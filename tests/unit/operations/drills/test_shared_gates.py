@@ -1,7 +1,5 @@
 """Tests that drills use the same gates, stop findings and rejoin check as a maintenance."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from pathlib import Path

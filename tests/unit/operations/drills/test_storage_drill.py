@@ -1,7 +1,5 @@
 """Tests for the drill that deletes and recreates a StatefulSet."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

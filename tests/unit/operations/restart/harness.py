@@ -1,7 +1,5 @@
 """Restarts in the simulated cluster of the maintenance tests, in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

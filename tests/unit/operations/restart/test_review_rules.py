@@ -1,7 +1,5 @@
 """What the review of a restart allows, refuses, and asks to have acknowledged."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """A restart from its Lease to its result, and what can happen in between."""
 
-from __future__ import annotations
-
 import math
 import random
 

@@ -1,7 +1,5 @@
 """Plans and runs updates of the simulated StatefulSet."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Others who change the simulated StatefulSet: an operator that owns it, or a user during a rollout."""
 
-from __future__ import annotations
-
 from tests.unit.operations.rollout.simulator import OLD_REVISION, RolloutSimulator
 
 

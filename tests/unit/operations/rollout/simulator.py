@@ -1,7 +1,5 @@
 """A simulated StatefulSet in virtual time, with its controller, pods that take time to restart, and their servers."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Tests for previewing an apply with a dry run, and for reporting conflicts."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

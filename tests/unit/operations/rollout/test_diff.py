@@ -1,7 +1,5 @@
 """Tests for computing the differences between two versions of an object."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

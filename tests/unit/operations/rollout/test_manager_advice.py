@@ -1,7 +1,5 @@
 """The warning about an operator or a GitOps controller, in the preview of every kind of rollout."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

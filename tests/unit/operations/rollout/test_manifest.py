@@ -1,7 +1,5 @@
 """Tests for the rendered manifests and the deploy options."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Runs the manifest's scripts with bash, and checks that the demo cluster generates the same files."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Tests for parsing and validating resource requests and limits."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for a StatefulSet's revision history, and for selecting the target of an undo."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from zktui.core.interfaces import Rejection

@@ -1,7 +1,5 @@
 """Tests for a rolling update that releases one member at a time, in virtual time."""
 
-from __future__ import annotations
-
 import itertools
 import re
 

@@ -1,7 +1,5 @@
 """Tests for `RolloutService`, which plans and executes updates and deploys for both front ends."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Tests that a rollout uses the gates and stop findings of a maintenance, and repairs a broken member first."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

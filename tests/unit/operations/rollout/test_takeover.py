@@ -1,7 +1,5 @@
 """A rollout that another client takes over, in virtual time. The simulator is the witness."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

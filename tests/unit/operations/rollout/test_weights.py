@@ -1,7 +1,5 @@
 """Tests for rollouts under a hierarchical quorum, where stopping one heavily weighted member can be an outage."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

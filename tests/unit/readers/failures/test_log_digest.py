@@ -1,7 +1,5 @@
 """Tests for finding a cause that retrying clients have pushed out of a log's last lines."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 

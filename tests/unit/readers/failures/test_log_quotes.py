@@ -1,7 +1,5 @@
 """Tests for when a member that is down gets a quote, and from which log."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

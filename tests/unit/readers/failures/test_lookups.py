@@ -1,7 +1,5 @@
 """Tests for finding the cause of a member's absence in Events, its node and its logs."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from types import SimpleNamespace

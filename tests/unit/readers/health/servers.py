@@ -1,7 +1,5 @@
 """Three servers in virtual time, whose counters grow as a test sets them, and the polls of a UI."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter

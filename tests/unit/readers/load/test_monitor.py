@@ -1,7 +1,5 @@
 """Tests for the load figures, and for what is read to get them."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

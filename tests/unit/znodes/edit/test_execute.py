@@ -1,7 +1,5 @@
 """Tests for edits on an in-memory tree, with concurrent writes, lost connections and full disks at exact moments."""
 
-from __future__ import annotations
-
 import ast
 import errno
 import os

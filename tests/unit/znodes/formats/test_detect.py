@@ -1,7 +1,5 @@
 """Tests for decoding layered znode values, within a memory limit and without emitting control characters."""
 
-from __future__ import annotations
-
 import base64
 import bz2
 import gzip

@@ -1,7 +1,5 @@
 """Tests that format detection takes linear time. Quadratic code cannot finish these inputs within the test timeout."""
 
-from __future__ import annotations
-
 import gzip
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for rendering the values and stats of znodes."""
 
-from __future__ import annotations
-
 import json
 import random
 import unicodedata

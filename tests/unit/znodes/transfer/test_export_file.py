@@ -1,7 +1,5 @@
 """Tests for accepting and rejecting export files, including the files of released versions."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import os

@@ -1,7 +1,5 @@
 """`zktui znode`: read, search, compare and change an ensemble's data from the command line."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The flags of the `zktui znode` operations that change data, and the handlers built from them."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Callable, Sequence

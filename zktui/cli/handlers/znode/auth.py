@@ -3,8 +3,6 @@
 A password is never a command-line argument, because every user of the machine can read those.
 """
 
-from __future__ import annotations
-
 import codecs
 import getpass
 import os

@@ -1,7 +1,5 @@
 """The command line's side of `execute_edit`: it prints the plan, asks for confirmation, and reports the outcome."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Collection, Iterator
 from itertools import islice

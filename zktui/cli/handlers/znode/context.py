@@ -1,7 +1,5 @@
 """The code shared by all `zktui znode` subcommands: sessions, the worker thread, Ctrl-C, and exit codes."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

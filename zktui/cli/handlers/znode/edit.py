@@ -1,7 +1,5 @@
 """`zktui znode set|create|rm|acl|cp|mv|import|undo`: each builds an edit and defines how to present it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The standard output of `zktui znode`: raw bytes for pipes, and text without control characters for terminals."""
 
-from __future__ import annotations
-
 import sys
 import time
 
@@ -110,5 +108,5 @@ def format_millis(millis: int) -> str | None:
     """Format epoch milliseconds in UTC, or return None if the time is unset or invalid."""
     try:
         return format_rfc3339(millis / 1000) if millis > 0 else None
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return None

@@ -1,7 +1,5 @@
 """`zktui znode ls|tree|get|stat|find|grep|du|watch`: the subcommands that only read."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import queue

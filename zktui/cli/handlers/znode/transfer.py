@@ -1,7 +1,5 @@
 """`zktui znode export|diff`: export a subtree to a file, and compare two subtrees."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,17 +1,12 @@
 """Hands items from a thread to the event loop in batches, with one wake-up per batch instead of one per item."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import threading
 from collections.abc import Iterable
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
-class BatchQueue(Generic[T]):
+class BatchQueue[T]:
     """A queue from one thread to one reader on an event loop. A writer blocks while `limit` items are pending."""
 
     def __init__(self, limit: int = 0) -> None:

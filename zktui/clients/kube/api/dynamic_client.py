@@ -1,10 +1,7 @@
 """A client that reads and writes objects of any kind as plain documents, over the shared transport."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
-from typing import TypeVar
 
 import msgspec
 
@@ -17,8 +14,6 @@ from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import FIELD_MANAGER
 from zktui.core.kube.unstructured import Unstructured, get_text
 from zktui.util.concurrency import DaemonThreadPool
-
-T = TypeVar("T")
 
 APPLY_PATCH = "application/apply-patch+yaml"
 """JSON is valid YAML, and every API server accepts this type. Only newer ones accept application/apply-patch+json."""
@@ -118,7 +113,7 @@ class HttpDynamicClient:
             query["continue"] = reply.value.metadata.continue_
         return reply
 
-    async def _run(self, call: Callable[[RetryBudget], Reply[T]]) -> Reply[T]:
+    async def _run[T](self, call: Callable[[RetryBudget], Reply[T]]) -> Reply[T]:
         retry_budget = RetryBudget(self._transport.clock)
         try:
             return await asyncio.shield(self._workers.submit(lambda: call(retry_budget)))

@@ -1,7 +1,5 @@
 """A watch's first list, requested while the API server is still being checked. That saves three round trips."""
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable

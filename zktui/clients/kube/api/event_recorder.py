@@ -3,8 +3,6 @@
 It uses core/v1, which every API server and kubectl supports.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 

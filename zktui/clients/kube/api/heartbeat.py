@@ -6,8 +6,6 @@ storage). It also tests the credentials: a watch outlives the credentials that o
 expiry for minutes.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 

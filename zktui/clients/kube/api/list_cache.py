@@ -4,8 +4,6 @@ This spares the API server several list requests per second. Up to Kubernetes 1.
 every pod in the cluster. Watching them does not.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import aclosing

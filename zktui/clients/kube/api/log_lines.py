@@ -4,8 +4,6 @@ Each line starts with the kubelet's timestamp (`timestamps=true`), in RFC 3339 w
 whole seconds, so a log is resumed from the start of the cursor's second, and the repeated lines are dropped here.
 """
 
-from __future__ import annotations
-
 import re
 
 from zktui.core.kube.objects import PodKey

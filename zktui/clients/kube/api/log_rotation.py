@@ -4,8 +4,6 @@ The log API serves only a container's current file, and does not say that older 
 line that is later than both the container's start and the requested time.
 """
 
-from __future__ import annotations
-
 import re
 
 from msgspec import Struct

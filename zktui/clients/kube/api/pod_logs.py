@@ -4,8 +4,6 @@ Each log has its own daemon thread. After a stream ends, the pod is read again t
 A container that has not started is waited for. A broken stream is resumed silently, unless that takes minutes.
 """
 
-from __future__ import annotations
-
 import random
 import re
 import threading

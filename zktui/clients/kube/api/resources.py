@@ -1,9 +1,6 @@
 """The API path and the decoder of each resource type."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
-from typing import Generic, TypeVar
 
 from msgspec import Struct
 
@@ -15,17 +12,13 @@ from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.overrides import NO_OVERRIDE, OverrideRule, apply_override_rules
 from zktui.util.structs import replace
 
-W = TypeVar("W", bound=structs.KubeObject)
-F_co = TypeVar("F_co", covariant=True)
-Workload = TypeVar("Workload", objects.Pod, objects.StatefulSet)
 
-
-class Resource(Struct, Generic[W, F_co], frozen=True):
+class Resource[W: structs.KubeObject, F](Struct, frozen=True):
     """An API resource with its wire type and its conversion to the model."""
 
     api: ApiResource
     wire_type: type[W]
-    convert: Callable[[W], F_co]
+    convert: Callable[[W], F]
     """Converts a wire object to the model. It returns None for an object that is irrelevant."""
     label_selector: str = ""
     """The label selector for lists and watches, which the server applies."""
@@ -83,11 +76,13 @@ CSI_NODES: Resource[structs.CsiNode, objects.AttachLimits] = Resource(
 LEASES: Resource[structs.Lease, objects.Lease] = Resource(api_resources.LEASES, structs.Lease, decode.decode_lease)
 
 
-def with_node_name(resource: Resource[W, F_co], node: str) -> Resource[W, F_co]:
+def with_node_name[W: structs.KubeObject, F](resource: Resource[W, F], node: str) -> Resource[W, F]:
     return replace(resource, field_selector=f"spec.nodeName={node}")
 
 
-def with_overrides(rules: Sequence[OverrideRule], resource: Resource[W, Workload]) -> Resource[W, Workload]:
+def with_overrides[W: structs.KubeObject, Workload: (objects.Pod, objects.StatefulSet)](
+    rules: Sequence[OverrideRule], resource: Resource[W, Workload]
+) -> Resource[W, Workload]:
     """Return the resource with the user's override rules applied to each object.
 
     Rules take priority over annotations.

@@ -8,8 +8,6 @@ since, because the node may have recovered. A patch that removes a taint only re
 (otherwise 422), because the kubelet of a node that has just recovered writes often.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from zktui.core.kube.objects import Node, Taint

@@ -1,13 +1,11 @@
 """The typed API client: the reads that the engine makes before each decision, and its few writes."""
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 
@@ -59,10 +57,6 @@ from zktui.core.kube.overrides import OverrideRule
 from zktui.core.kube.unstructured import Unstructured
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.structs import replace
-
-T = TypeVar("T")
-W = TypeVar("W", bound=structs.KubeObject)
-S = TypeVar("S", bound=msgspec.Struct)
 
 READ_THREADS = 6
 WRITE_THREADS = MAX_CONCURRENT_WRITES
@@ -174,7 +168,7 @@ class HttpKubeClient:
             return Success((), self._transport.clock.now())
         return await self._list(replace(self._pods, field_selector=f"status.podIP={ip}"))
 
-    async def _list_cached(
+    async def _list_cached[W: structs.KubeObject, T](
         self,
         kind: SourceKind,
         resource: Resource[W, T],
@@ -198,7 +192,9 @@ class HttpKubeClient:
                         return Success(cast("tuple[T, ...]", items), confirmed_at)
         return await self._list(resource, namespace)
 
-    def _find_or_start_watch(self, kind: SourceKind, resource: Resource[W, T], namespace: str) -> WatchedList | None:
+    def _find_or_start_watch[W: structs.KubeObject, T](
+        self, kind: SourceKind, resource: Resource[W, T], namespace: str
+    ) -> WatchedList | None:
         key = _make_cache_key(resource, namespace)
         all_namespaces_key = _make_cache_key(resource, namespace="")
         shared = self._list_cache.get_shared(key) or self._list_cache.get_shared(all_namespaces_key)
@@ -384,12 +380,14 @@ class HttpKubeClient:
         self._readers.close()
         self._writers.close()
 
-    async def _get(self, resource: Resource[W, T], namespace: str, name: str) -> Reply[T]:
+    async def _get[W: structs.KubeObject, T](self, resource: Resource[W, T], namespace: str, name: str) -> Reply[T]:
         decode = _make_decoder(resource.wire_type, resource.convert)
         path = resource.build_path(namespace, name)
         return await self._read(lambda retry_budget: self._transport.get(path, decode, retry_budget=retry_budget))
 
-    async def _list(self, resource: Resource[W, T], namespace: str = "") -> Reply[tuple[T, ...]]:
+    async def _list[W: structs.KubeObject, T](
+        self, resource: Resource[W, T], namespace: str = ""
+    ) -> Reply[tuple[T, ...]]:
         path = resource.build_path(namespace)
         reply = await self._read(
             lambda retry_budget: self._transport.list_all(
@@ -428,7 +426,7 @@ class HttpKubeClient:
             self._latest_nodes[reply.value.name] = reply.value
         return reply
 
-    async def _read(self, call: Callable[[RetryBudget], Reply[T]]) -> Reply[T]:
+    async def _read[T](self, call: Callable[[RetryBudget], Reply[T]]) -> Reply[T]:
         sent_at = self._transport.clock.now()
         retry_budget = RetryBudget(self._transport.clock)
         future = self._readers.submit(lambda: call(retry_budget))
@@ -477,6 +475,6 @@ def _make_cache_key(resource: Resource[Any, Any], namespace: str) -> str:
     return f"{resource.build_path(namespace)}?{resource.selector_query}"
 
 
-def _make_decoder(wire_type: type[S], convert: Callable[[S], T]) -> Callable[[bytes], T]:
+def _make_decoder[S: msgspec.Struct, T](wire_type: type[S], convert: Callable[[S], T]) -> Callable[[bytes], T]:
     decode = structs.get_decoder(wire_type).decode
     return lambda data: convert(decode(data))

@@ -5,8 +5,6 @@ Bookmarks advance that version. An expired version (410, in any of its three for
 for any other reason resumes from the last version seen.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import AsyncGenerator

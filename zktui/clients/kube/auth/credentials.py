@@ -1,7 +1,5 @@
 """Turns a kubeconfig user entry into request headers. Error messages never include its secrets."""
 
-from __future__ import annotations
-
 import base64
 import re
 import time

@@ -4,8 +4,6 @@ The official client's runner is not used. It gives the terminal to the plugin wh
 overwrite the UI. It also only logs failures, and never renews a certificate.
 """
 
-from __future__ import annotations
-
 import atexit
 import base64
 import json

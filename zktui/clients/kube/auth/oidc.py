@@ -4,8 +4,6 @@ The official Python client is not used for this, because it does not verify the 
 discovery document, and its errors contain the client secret. kubectl has removed all other auth-providers.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os
@@ -86,7 +84,7 @@ def get_id_token(resolved: ResolvedContext, provider: AuthProvider, refresh_marg
             reason = f"The id-token of {user_label} {problem}, and there is no refresh-token."
             raise CredentialsRejectedError(reason, _LOGIN_HINT)
         new_tokens = _refresh_tokens(config, user_label)
-    except (CredentialsRejectedError, UsageError):
+    except CredentialsRejectedError, UsageError:
         if expires_at - time.time() > EXPIRY_LEEWAY:
             return token, expires_at
         raise
@@ -106,7 +104,7 @@ def _parse_expiry(token: str, user_label: str) -> float:
         padding = "=" * (-len(claims) % 4)
         payload = json.loads(base64.urlsafe_b64decode(claims + padding))
         return float(payload["exp"])
-    except (ValueError, KeyError, TypeError, OverflowError):
+    except ValueError, KeyError, TypeError, OverflowError:
         reason = f"The id-token of {user_label} is not a valid JWT with an exp claim."
         raise CredentialsRejectedError(reason, _LOGIN_HINT) from None
 

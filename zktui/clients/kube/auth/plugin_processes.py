@@ -1,7 +1,5 @@
 """Keeps track of the running credential plugins, so that none outlives zktui."""
 
-from __future__ import annotations
-
 import errno
 import os
 import signal

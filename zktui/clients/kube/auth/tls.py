@@ -1,7 +1,5 @@
 """Builds the TLS context for the API server from the kubeconfig's cluster and user entries."""
 
-from __future__ import annotations
-
 import ssl
 from contextlib import suppress
 from dataclasses import dataclass, field

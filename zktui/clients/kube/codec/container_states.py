@@ -1,7 +1,5 @@
 """Converts the states of a pod's containers: running, terminated and waiting."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from zktui.clients.kube.codec import structs

@@ -1,7 +1,5 @@
 """Converts wire structs to the immutable objects of `core.kube.objects`, and encodes Leases and PDBs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from zktui.clients.kube.codec import structs

@@ -4,8 +4,6 @@ The status follows kubectl's pod printer. It comes from the first unfinished ini
 container that is waiting or terminated. Unlike in kubectl, a pod that no node can take is shown as Unschedulable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Converts the resource requests of a pod, which an in-place resize can make differ between its spec and its status."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from zktui.clients.kube.codec import structs

@@ -1,7 +1,5 @@
 """Parses Kubernetes quantities into integers, rounded up as the scheduler does, and formats `MicroTime` values."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from decimal import ROUND_CEILING, Decimal
 from functools import lru_cache

@@ -3,23 +3,20 @@
 Every field may be absent, and any field that Go can write as null may be null. Field names are camelCase on the wire.
 """
 
-from __future__ import annotations
-
 import functools
 import threading
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 
 StringMap = dict[str, str]
-T = TypeVar("T")
 
 _decoder_lock = threading.Lock()
 DECODE_ERRORS = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 """The errors that a decoder raises for malformed JSON, invalid UTF-8 and excessive nesting."""
 
 
-def get_decoder(wire_type: type[T]) -> msgspec.json.Decoder[T]:
+def get_decoder[T](wire_type: type[T]) -> msgspec.json.Decoder[T]:
     """Return the cached decoder for a type. Every decoder must be created through this function.
 
     msgspec inspects a struct's fields when a decoder first needs them, and exposes the partial result to other threads.
@@ -525,7 +522,7 @@ class ListMeta(msgspec.Struct):
     continue_: str = msgspec.field(default="", name="continue")
 
 
-class ListPage(msgspec.Struct, Generic[T]):
+class ListPage[T](msgspec.Struct):
     """One page of a list response."""
 
     metadata: ListMeta = msgspec.field(default_factory=ListMeta)

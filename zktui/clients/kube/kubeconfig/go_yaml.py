@@ -1,7 +1,5 @@
 """Reads and writes YAML like kubectl, whose go-yaml recognizes different numbers and booleans than PyYAML."""
 
-from __future__ import annotations
-
 import base64
 import math
 import re
@@ -180,7 +178,7 @@ def load(data: bytes) -> Any:
         if "nesting depth" in (error.problem or ""):
             raise UnsupportedYamlError("nested too deeply") from None
         raise
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise UnsupportedYamlError("a value does not match its tag") from None
     finally:
         loader.dispose()

@@ -1,7 +1,5 @@
 """Merges the user's kubeconfig files by kubectl's rules, and resolves and validates one context."""
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress

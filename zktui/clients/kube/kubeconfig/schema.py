@@ -3,21 +3,17 @@
 Anything that kubectl rejects is rejected. The error names the file, entry, field and cause, but never a value.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import re
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 
 from zktui.core.kube.unstructured import get_string
 from zktui.util.bounded_read import MAX_KUBECONFIG_BYTES, read_file
 from zktui.util.errors import UsageError
-
-T = TypeVar("T")
 
 
 class Base64Data(bytes):
@@ -211,7 +207,7 @@ def _decode_base64(target_type: type, value: Any) -> Any:
         raise TypeError("Expected `str`, got another type")
     try:
         return Base64Data(base64.b64decode(value.replace("\n", "").replace("\r", ""), validate=True))
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         raise ValueError("is not valid base64") from None
 
 
@@ -255,7 +251,7 @@ def _describe_field(document: dict[str, Any], json_path: str) -> str:
     return f"{field} of {label}" if field else label
 
 
-def _index_by_name(path: Path, kind: str, items: list[tuple[str, T]]) -> dict[str, T]:
+def _index_by_name[T](path: Path, kind: str, items: list[tuple[str, T]]) -> dict[str, T]:
     entries: dict[str, T] = {}
     for name, value in items:
         if name in entries:

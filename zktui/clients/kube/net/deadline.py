@@ -3,8 +3,6 @@
 http.client applies its timeout to each read, so a server that trickles its response could hold a request forever.
 """
 
-from __future__ import annotations
-
 import http.client
 import io
 import socket

@@ -3,8 +3,6 @@
 http.client buffers whatever follows the headers, so those bytes are handed over with the socket.
 """
 
-from __future__ import annotations
-
 import http.client
 import socket
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """HTTP/1.1 request and response headers for a proxy's CONNECT, after which the connection stops speaking HTTP."""
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Iterable

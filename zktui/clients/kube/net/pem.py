@@ -1,7 +1,5 @@
 """Parses PEM by Go's rules: a damaged block is skipped, whereas OpenSSL rejects the whole file."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import re

@@ -4,8 +4,6 @@ urllib3's own proxy support needs another library for SOCKS, and through an HTTP
 the port-forward pump.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 import time

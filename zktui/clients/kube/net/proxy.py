@@ -4,8 +4,6 @@ The kubeconfig's `proxy-url` always applies. Without it, the environment applies
 which exempt loopback addresses and anything that NO_PROXY matches.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import re

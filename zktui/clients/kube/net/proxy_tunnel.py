@@ -1,7 +1,5 @@
 """Connections through HTTP, HTTPS and SOCKS5 proxies. Each kind yields a plain connected socket."""
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import socket

@@ -1,7 +1,5 @@
 """A single thread that moves bytes between any number of socket pairs."""
 
-from __future__ import annotations
-
 import contextlib
 import selectors
 import socket

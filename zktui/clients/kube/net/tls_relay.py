@@ -3,8 +3,6 @@
 That socket can carry a second TLS layer, and a selector can wait for it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import selectors
 import socket

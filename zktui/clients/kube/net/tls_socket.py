@@ -4,8 +4,6 @@ From OpenSSL 3.4 on, a failed system call stays in the thread's error queue, whi
 read that would block then raises that error, on any socket. See https://github.com/python/cpython/issues/148594.
 """
 
-from __future__ import annotations
-
 import ssl
 from contextlib import suppress
 from typing import Any

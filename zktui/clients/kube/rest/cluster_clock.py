@@ -1,7 +1,5 @@
 """The cluster's time, which zktui needs because it compares the cluster's timestamps with the present."""
 
-from __future__ import annotations
-
 import time
 from email.utils import mktime_tz, parsedate_tz
 
@@ -45,5 +43,5 @@ def _parse_date(header: str) -> float | None:
     try:
         fields = parsedate_tz(header)
         return mktime_tz(fields) if fields is not None else None
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None

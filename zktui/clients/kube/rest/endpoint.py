@@ -1,7 +1,5 @@
 """The endpoint of one API server: its address, TLS settings and credentials, renewed once for all threads."""
 
-from __future__ import annotations
-
 import threading
 import time
 from contextlib import suppress

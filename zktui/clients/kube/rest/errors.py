@@ -1,7 +1,5 @@
 """Converts urllib3 exceptions and HTTP error statuses to the reply types of `core.interfaces.replies`."""
 
-from __future__ import annotations
-
 import re
 import socket
 import ssl

@@ -4,8 +4,6 @@ Only its `Configuration` and REST client are used. Response bodies stay bytes fo
 generated `CoreV1Api` alone takes longer than starting zktui.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Iterable
 from typing import Any, cast

@@ -5,12 +5,10 @@ an unknown outcome is never resent. A read is retried after a 401 (with renewed 
 proves dead, and, given a `RetryBudget`, when a busy server asks for a retry.
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import quote, urlencode
 
 import urllib3
@@ -28,8 +26,6 @@ from zktui.util.errors import ZktuiError
 from zktui.util.redact import redact_secrets
 from zktui.util.structs import replace
 
-T = TypeVar("T")
-W = TypeVar("W", bound=structs.KubeObject)
 JSON_CONTENT_TYPE = "application/json"
 MERGE_PATCH = "application/merge-patch+json"
 PAGE_SIZE = 500
@@ -145,7 +141,7 @@ class Transport:
         self.clock = clock
         self.timeouts = timeouts or Timeouts()
 
-    def get(
+    def get[T](
         self,
         path: str,
         decode: Callable[[bytes], T],
@@ -164,7 +160,7 @@ class Transport:
         reply = self._get_once(path, bytes, None, (timeout, timeout), JSON_CONTENT_TYPE)
         return None if isinstance(reply, Success) else reply
 
-    def write(
+    def write[T](
         self,
         method: str,
         path: str,
@@ -196,7 +192,7 @@ class Transport:
                 return self.write(method, path, body, decode, content_type, query)
         return self._to_reply(response, data, decode, sent_at, is_write=True)
 
-    def write_with_retry(
+    def write_with_retry[T](
         self,
         method: str,
         path: str,
@@ -220,7 +216,7 @@ class Transport:
             elif reply.code != 429 or not retry_budget.wait_for_retry(reply):
                 return reply
 
-    def list_all(
+    def list_all[W: structs.KubeObject, T](
         self,
         path: str,
         wire_type: type[W],
@@ -278,7 +274,7 @@ class Transport:
         response.release_conn()
         return self._to_failure(response, data, sent_at, is_write=False)
 
-    def _get_once(
+    def _get_once[T](
         self, path: str, decode: Callable[[bytes], T], query: Query | None, timeout: Timeout, accept: str
     ) -> Reply[T]:
         sent_at = self.clock.now()
@@ -333,7 +329,7 @@ class Transport:
             self.clock.synchronize(response.headers.get("Date", ""), self.clock.now() - sent_at)
         return response
 
-    def _to_reply(
+    def _to_reply[T](
         self,
         response: urllib3.BaseHTTPResponse,
         data: bytes,

@@ -3,8 +3,6 @@
 Over a WebSocket, each binary message starts with its channel number. `spdy_channels` has the SPDY equivalent.
 """
 
-from __future__ import annotations
-
 import time
 from typing import Protocol
 

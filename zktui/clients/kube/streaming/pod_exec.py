@@ -4,8 +4,6 @@ Channel 1 is stdout and 2 is stderr. Channel 3 carries the final Status, whose c
 client-go's remotecommand).
 """
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import time

@@ -6,8 +6,6 @@ Every kubelet supports v4.channel.k8s.io over a WebSocket. kubectl uses SPDY (in
 gateway may support only that.
 """
 
-from __future__ import annotations
-
 import contextlib
 import selectors
 import socket
@@ -230,7 +228,7 @@ class _ForwardRelay:
         while not self.remote_ended and len(self.to_local) < HIGH_WATER_MARK:
             try:
                 data = self.remote.recv(CHUNK_SIZE)
-            except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
                 return
             except OSError as error:
                 self._end_remote(f"the connection to the API server was lost ({error.strerror or error})", lost=True)
@@ -271,7 +269,7 @@ class _ForwardRelay:
         try:
             while self.to_remote and not self.remote_ended:
                 del self.to_remote[: self.remote.send(self.to_remote)]
-        except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+        except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
             return
         except OSError as error:
             self._end_remote(f"the connection to the API server was lost ({error.strerror or error})", lost=True)

@@ -4,8 +4,6 @@ Container runtimes stall the whole port-forward if data arrives for a stream tha
 a single write, and any error retires the port-forward. SPDY has no flow control here, so reading never pauses.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 import queue
@@ -89,7 +87,7 @@ class SharedForward:
                     if not (data := self._remote.recv(CHUNK_SIZE)):
                         break
                     self.feed(data)
-        except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+        except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
             return
         except OSError:
             pass
@@ -103,7 +101,7 @@ class SharedForward:
                 self._write(bytes(self._websocket.outgoing))
                 self._websocket.outgoing.clear()
             is_intact = all(map(self._handle_frame, self._framer.feed(data)))
-        except (FrameError, spdy.MalformedFrameError):
+        except FrameError, spdy.MalformedFrameError:
             is_intact = False
         if not is_intact or (self._websocket is not None and self._websocket.ended):
             self.retire()

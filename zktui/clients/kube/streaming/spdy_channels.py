@@ -1,7 +1,5 @@
 """The channels of a port-forward or an exec as SPDY streams, either directly or inside a WebSocket."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 

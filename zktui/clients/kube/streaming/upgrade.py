@@ -4,8 +4,6 @@ kubectl tries a WebSocket, then SPDY. A gateway may support neither. RBAC may al
 WebSocket needs `get` (and also `create` since Kubernetes 1.35), while SPDY needs `create`.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import socket

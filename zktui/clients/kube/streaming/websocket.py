@@ -3,8 +3,6 @@
 Framing comes from websocket-client, as in the official client. Its socket class is not used, because it blocks.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os

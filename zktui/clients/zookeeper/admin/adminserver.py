@@ -3,8 +3,6 @@
 It also works where `srvr` does not: behind TLS, and on a leader that serves no clients (`leaderServes=no`).
 """
 
-from __future__ import annotations
-
 import re
 import socket
 import time

@@ -1,7 +1,5 @@
 """Parses a server's client connections, from `cons` and from the AdminServer's `connections`."""
 
-from __future__ import annotations
-
 import re
 
 from zktui.clients.zookeeper.admin.parsers import UINT64_MAX, to_count

@@ -1,7 +1,5 @@
 """Asks a server for its environment, which has the current use of its heap."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from zktui.clients.zookeeper.admin.load_reader import LoadQuery

@@ -1,7 +1,5 @@
 """Sends a four-letter word to a server, and detects the end of the reply, which has no terminator."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import socket

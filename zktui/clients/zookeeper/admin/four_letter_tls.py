@@ -4,8 +4,6 @@ The tunnel leads through the API server into the pod itself. The server's certif
 not verified.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 import time

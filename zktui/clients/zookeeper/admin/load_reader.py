@@ -1,10 +1,7 @@
 """Reads a server's counters and connections with a four-letter word, or else from the AdminServer."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from zktui.clients.zookeeper.admin import adminserver, cons, mntr
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, describe_error, send_word
@@ -16,11 +13,9 @@ from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.metrics import ClientConnection
 from zktui.core.zookeeper.own_sessions import is_own_session
 
-T = TypeVar("T")
-
 
 @dataclass(frozen=True, kw_only=True)
-class LoadQuery(Generic[T]):
+class LoadQuery[T]:
     """The two ways to ask for the same data. Each parser returns None for a reply that it cannot use."""
 
     word: str
@@ -67,7 +62,7 @@ class LoadReader:
         self._pool = pool
         self._clock = clock
 
-    def read(self, query: LoadQuery[T], endpoint: Endpoint, pod: PodKey, timeout: float) -> Reply[T]:
+    def read[T](self, query: LoadQuery[T], endpoint: Endpoint, pod: PodKey, timeout: float) -> Reply[T]:
         """Return the data, or a `Rejection` that says what to enable if the server has neither source."""
         if endpoint.takes_words and query.word not in endpoint.disabled_words:
             reply = self._send_word(query, endpoint, pod, timeout)
@@ -86,7 +81,7 @@ class LoadReader:
             advice = f"Add {query.word} to 4lw.commands.whitelist."
         return Rejection(403, "Forbidden", advice, self._clock.now())
 
-    def _complete(
+    def _complete[T](
         self, query: LoadQuery[T], reply: Success[T], endpoint: Endpoint, pod: PodKey, timeout: float
     ) -> Success[T]:
         """Return the AdminServer's reply in place of a partial one, if it can be had."""
@@ -96,7 +91,7 @@ class LoadReader:
         whole = self._ask_admin_server(query, endpoint, pod, timeout)
         return whole if isinstance(whole, Success) else reply
 
-    def _send_word(self, query: LoadQuery[T], endpoint: Endpoint, pod: PodKey, timeout: float) -> Reply[T] | None:
+    def _send_word[T](self, query: LoadQuery[T], endpoint: Endpoint, pod: PodKey, timeout: float) -> Reply[T] | None:
         """Send the query's four-letter word. Return None if it is disabled."""
         dialer = self._pool if query.shares_tunnel else self._dialer
         sent_at = self._clock.now()
@@ -112,7 +107,7 @@ class LoadReader:
             return NoResponse("the server is not serving", sent_at)
         return _to_reply(query.parse_text(text), query.word, sent_at)
 
-    def _ask_admin_server(
+    def _ask_admin_server[T](
         self, query: LoadQuery[T], endpoint: Endpoint, pod: PodKey, timeout: float
     ) -> Reply[T] | None:
         """Send the query's command to the AdminServer. Return None if there is none."""
@@ -132,7 +127,7 @@ class LoadReader:
         return reply
 
 
-def _to_reply(value: T | None, request: str, sent_at: float) -> Reply[T]:
+def _to_reply[T](value: T | None, request: str, sent_at: float) -> Reply[T]:
     if value is None:
         return NoResponse(f"unexpected response to {request}", sent_at)
     return Success(value, sent_at)

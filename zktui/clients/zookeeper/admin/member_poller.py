@@ -1,7 +1,5 @@
 """Polls one member with `srvr`, and with `mntr` if it is enabled. Falls back to the AdminServer where those fail."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import socket
@@ -152,7 +150,7 @@ class MemberPoller:
             started_at = self._clock.now()
             try:
                 return self._send_srvr(port, pod, stream, time_left, wait_for_dial=wait_for_dial)
-            except (NoReplyError, OSError):
+            except NoReplyError, OSError:
                 if stream is not None:
                     earlier_wait = self._clock.now() - started_at
                 raise
@@ -204,7 +202,7 @@ class MemberPoller:
             endpoint.needs_client_cert = True
         except NoReplyError:
             pass  # The handshake succeeded, and only the reply is late.
-        except (four_letter_tls.NoTlsError, OSError):
+        except four_letter_tls.NoTlsError, OSError:
             endpoint.tls_failures += 1
             if endpoint.tls_failures > QUICK_RETRIES:
                 endpoint.tls_due = self._clock.now() + _TLS_RETRY_INTERVAL
@@ -379,7 +377,7 @@ class MemberPoller:
             text = send_word(
                 self._pool, pod, endpoint.port, "mntr", timeout, is_enough=has_all_mntr_keys, repeat=repeat
             )
-        except (NoReplyError, OSError):
+        except NoReplyError, OSError:
             return None  # `srvr` has replied, so the report is valid without `mntr`.
         if disabled_reason(text):
             self._mark_mntr_disabled(pod.uid, now)

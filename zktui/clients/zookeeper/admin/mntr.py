@@ -1,7 +1,5 @@
 """Parses a server's metrics. `mntr` and the AdminServer's `monitor` report the same fields."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping

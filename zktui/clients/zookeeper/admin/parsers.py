@@ -3,8 +3,6 @@
 Only `srvr` is enabled by default (`4lw.commands.whitelist`, ZooKeeper 3.5.3 and later, and 3.4.10 of the old line).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -265,7 +263,7 @@ def _parse_config_int(text: str) -> int:
 def _parse_count(text: str | None) -> int | None:
     try:
         return None if text is None else int(float(text))
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

@@ -5,8 +5,6 @@ then queried through the AdminServer, or by a command in its container that conn
 works and the server may well be running, its state is unknown.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import math
 import time

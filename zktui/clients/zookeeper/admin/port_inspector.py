@@ -1,7 +1,5 @@
 """The implementation of `PortInspector` over port-forwards."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from zktui.clients.zookeeper.admin.four_letter import describe_error

@@ -1,7 +1,5 @@
 """Records four-letter words and AdminServer commands in the debug log, without their replies."""
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager
 
 from zktui.clients.zookeeper.admin.parsers import NOT_SERVING_MESSAGE, disabled_reason

@@ -1,7 +1,5 @@
 """A server's id within its ensemble, as the server itself reports it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """The queries for a server's replies as lines of text. A reply is redacted here, in the thread that reads it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from functools import partial

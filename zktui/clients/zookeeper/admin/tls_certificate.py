@@ -5,8 +5,6 @@ told from that of a real client. zktui therefore hangs up once it has the certif
 TCP probe.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 import time

@@ -4,8 +4,6 @@ The script uses OpenSSL, which most images have. The key and its password pass o
 The result is the server's live reply, as any client would get it.
 """
 
-from __future__ import annotations
-
 import time
 
 from zktui.clients.zookeeper.admin.parsers import is_zookeeper

@@ -4,8 +4,6 @@ ZooKeeper 3.4 reads that file at startup and has no dynamic configuration. It ha
 lines in `conf` (see its Administrator's Guide).
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 

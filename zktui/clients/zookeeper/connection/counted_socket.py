@@ -1,7 +1,5 @@
 """A socket that gives its slot back when the server no longer counts the connection."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import socket

@@ -4,8 +4,6 @@ They are discovered once per container start, because wrong attempts are costly.
 lines, and on a TLS port it causes an error line and a timeout.
 """
 
-from __future__ import annotations
-
 import math
 import socket
 import threading

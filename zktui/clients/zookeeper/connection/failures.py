@@ -1,7 +1,5 @@
 """Carries the reason for a failed connection from where it arises to the code that acts on it."""
 
-from __future__ import annotations
-
 import errno
 
 from zktui.core.interfaces.zookeeper import PodSideError, PortFailure

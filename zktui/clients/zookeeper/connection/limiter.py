@@ -1,7 +1,5 @@
 """The one place through which zktui connects to a member's client port, by port-forward or from inside its pod."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

@@ -4,8 +4,6 @@ ZooKeeper counts connections by client address. A port-forward arrives from loca
 zktui shares one limit with them. If a liveness probe cannot connect, the kubelet kills the member.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 

@@ -7,8 +7,6 @@ use. A request then costs one round trip, and its reply dates from the moment th
 Nothing is pre-dialed for a port that has a shared tunnel, or while a member's connection limit is unknown or too low.
 """
 
-from __future__ import annotations
-
 import math
 import select
 import socket
@@ -17,7 +15,7 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass, field
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -59,8 +57,6 @@ _LEAD_TIME = 0.2
 _RECHECK_INTERVAL = 0.3
 """Seconds between checks of whether a dial is so slow that the next request needs one started too."""
 _PORT_STATE_TTL = 60.0
-
-T = TypeVar("T")
 
 
 class PooledConnection(NamedTuple):
@@ -161,7 +157,7 @@ class PredialPool:
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
         return self.acquire(pod, port, timeout, wait_for_dial=True).sock
 
-    def query(
+    def query[T](
         self,
         pod: PodKey,
         port: int,

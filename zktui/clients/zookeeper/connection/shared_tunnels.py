@@ -3,8 +3,6 @@
 A failure in a shared tunnel is no evidence about the server, so the query is repeated on a new connection.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 import socket
@@ -12,7 +10,6 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TypeVar
 
 from zktui.clients.zookeeper.connection.failures import get_port_failure
 from zktui.clients.zookeeper.connection.limiter import ConnectionLimiter
@@ -26,8 +23,6 @@ _RENEWAL_LEAD = 30.0
 _MAX_PAUSE = 256
 _OPEN_TIMEOUT = 8.0
 _STATE_TTL = 600.0
-
-T = TypeVar("T")
 
 
 @dataclass(eq=False)
@@ -80,7 +75,7 @@ class SharedTunnels:
         state = self._states.get((pod, port))
         return state is None or (state.is_listening and not state.is_opening and state.time_left <= 0)
 
-    def query(
+    def query[T](
         self,
         pod: PodKey,
         port: int,

@@ -4,8 +4,6 @@ Invariants, for each client port: zktui never starts a connection while the serv
 connections, and sessions that stay open always leave one of them for safety reads.
 """
 
-from __future__ import annotations
-
 import asyncio
 import enum
 import math

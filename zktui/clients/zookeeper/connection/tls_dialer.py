@@ -1,7 +1,5 @@
 """TLS for client sessions, on top of any `Dialer`."""
 
-from __future__ import annotations
-
 import copy
 import socket
 import ssl

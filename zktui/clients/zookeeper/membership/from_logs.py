@@ -1,7 +1,5 @@
 """Reads a member's id and role from its log, for servers that do not report them."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time

@@ -4,8 +4,6 @@ The value in the pod's spec applies at once. The server's own value replaces it,
 zoo.cfg, in that order.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

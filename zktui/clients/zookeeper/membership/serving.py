@@ -1,7 +1,5 @@
 """Tells worker threads which of an ensemble's pods may accept a session now."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
@@ -42,5 +40,5 @@ class ServingPods:
         try:
             self._loop.call_soon_threadsafe(lambda: view.set_result(get_view()))
             return view.result(_VIEW_TIMEOUT)
-        except (RuntimeError, TimeoutError):  # The event loop is closed, or busy.
+        except RuntimeError, TimeoutError:  # The event loop is closed, or busy.
             return None

@@ -1,7 +1,5 @@
 """Finds an ensemble's tick settings. If neither `conf` nor the manifest has them, the servers' zoo.cfg is read."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Sequence

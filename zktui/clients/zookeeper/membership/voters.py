@@ -12,8 +12,6 @@ counts a quorum by its own list. The sources are:
 - zoo.cfg has the list that the server was started with.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -5,8 +5,6 @@ Here it sends a single `Batch` record and receives a single reply. The socket wr
 sees only ordinary requests.
 """
 
-from __future__ import annotations
-
 import select
 import socket
 import ssl
@@ -129,7 +127,7 @@ class _BatchingSocket:
             try:
                 sent = self._sock.send(outgoing)
                 outgoing = outgoing[sent:]
-            except (BlockingIOError, ssl.SSLWantWriteError):
+            except BlockingIOError, ssl.SSLWantWriteError:
                 select.select([], [self._sock], [], 5.0)
         return len(data)
 

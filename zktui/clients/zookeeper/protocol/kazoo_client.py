@@ -4,8 +4,6 @@ This is the only module that may use private parts of kazoo. Check them against 
 version cap in pyproject.toml. It is imported with the first session, because many commands need none.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import itertools
@@ -15,7 +13,7 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from kazoo.client import KazooClient
 from kazoo.exceptions import (
@@ -60,7 +58,6 @@ _log.addHandler(logging.NullHandler())
 _log.propagate = False
 
 _CONNECTION_ERRORS = (ConnectionLoss, ConnectionClosedError, SessionExpiredError, AuthFailedError)
-T = TypeVar("T")
 
 
 _Select = Callable[..., tuple[list[Any], list[Any], list[Any]]]
@@ -135,7 +132,7 @@ class DialerHandler(SequentialThreadingHandler):
         others = [other for other in readable if other is not sock]
         return [sock, *others], writable, failed
 
-    def get_result(self, pending: PendingResult[T], timeout: float) -> T:
+    def get_result[T](self, pending: PendingResult[T], timeout: float) -> T:
         """Wait for the server's reply. Raises `RequestRejectedError`, or `SessionLostError` if no reply can arrive."""
         try:
             return pending.get(timeout=timeout)

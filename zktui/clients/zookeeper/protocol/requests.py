@@ -3,8 +3,6 @@
 Data and names are sliced out of a reply's bytes in one pass. Errors are returned as their codes.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Sequence
 from functools import lru_cache

@@ -1,13 +1,10 @@
 """Resumes zktui's lost sessions. The ensemble would otherwise expire them, and count them like those of clients."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TypeVar
 
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.types import SessionExpiredError, SessionLostError
@@ -23,8 +20,6 @@ MAX_OUTAGE = 600.0
 MAX_PENDING = 32
 """The number of sessions that are resumed at the same time. Any further one is left to expire."""
 
-T = TypeVar("T")
-
 
 class SessionResumer:
     """Tries the members for each lost session, in a thread of its own. Thread-safe."""
@@ -33,7 +28,7 @@ class SessionResumer:
         self._stopped = threading.Event()
         self._threads: set[threading.Thread] = set()
 
-    def start(
+    def start[T](
         self,
         list_serving: Callable[[], Sequence[T]],
         resume_through: Callable[[T], None],
@@ -68,7 +63,7 @@ class SessionResumer:
             if thread.is_alive():
                 thread.join(max(0.0, deadline - time.monotonic()))
 
-    def _retry(self, list_serving: Callable[[], Sequence[T]], resume_through: Callable[[T], None]) -> None:
+    def _retry[T](self, list_serving: Callable[[], Sequence[T]], resume_through: Callable[[T], None]) -> None:
         lost_at = time.monotonic()
         expires_at = lost_at + SESSION_TIMEOUT
         while not self._stopped.is_set() and time.monotonic() < min(expires_at, lost_at + MAX_OUTAGE):
@@ -79,7 +74,7 @@ class SessionResumer:
                 return
             self._stopped.wait(RETRY_INTERVAL)
 
-    def _try_member(self, resume_through: Callable[[T], None], member: T) -> bool:
+    def _try_member[T](self, resume_through: Callable[[T], None], member: T) -> bool:
         if self._stopped.is_set():
             return False
         try:

@@ -1,7 +1,5 @@
 """SASL with DIGEST-MD5 (RFC 2831), as ZooKeeper's JAAS login module expects it. The password itself is not sent."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import re

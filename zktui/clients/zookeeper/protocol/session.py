@@ -4,12 +4,10 @@ On its own, kazoo retries, resolves names, and takes seconds to close. Here each
 the `Dialer`, and is closed in the background.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from zktui.clients.zookeeper.connection.limiter import make_lasting
 from zktui.clients.zookeeper.protocol.types import (
@@ -41,7 +39,6 @@ if TYPE_CHECKING:
 
 _CLOCK = SystemClock()
 _POLL_INTERVAL = 0.01
-T = TypeVar("T")
 
 
 class ZooKeeperSession:
@@ -182,20 +179,20 @@ class ZooKeeperSession:
             raise SessionLostError("the session is closed")
         self._client.listen(listener)
 
-    def call(self, request: Callable[[KazooClientProtocol], PendingResult[T]], timeout: float) -> T:
+    def call[T](self, request: Callable[[KazooClientProtocol], PendingResult[T]], timeout: float) -> T:
         """Send one request and wait for its result.
 
         Raises `RequestRejectedError`, or `SessionLostError` after closing the session.
         """
         return self.get_result(self.send(request), timeout)
 
-    def send(self, request: Callable[[KazooClientProtocol], PendingResult[T]]) -> PendingResult[T]:
+    def send[T](self, request: Callable[[KazooClientProtocol], PendingResult[T]]) -> PendingResult[T]:
         """Send a request without waiting. A session's replies arrive in order. Raises `SessionLostError`."""
         if self._client is None or self._closed:
             raise SessionLostError("the session is closed")
         return request(self._client)
 
-    def get_result(self, pending: PendingResult[T], timeout: float) -> T:
+    def get_result[T](self, pending: PendingResult[T], timeout: float) -> T:
         """Wait for the result of a request from `send`. Raises as `call` does."""
         if self._handler is None:
             raise SessionLostError("the session is closed")

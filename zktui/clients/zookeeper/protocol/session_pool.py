@@ -1,17 +1,12 @@
 """A pool of sessions that stay open between requests, because opening one is a write to the whole ensemble."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Hashable
-from typing import Generic, TypeVar
 
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 
-K = TypeVar("K", bound=Hashable)
 
-
-class SessionPool(Generic[K]):
+class SessionPool[K: Hashable]:
     """Holds one open session per key. Thread-safe."""
 
     def __init__(self) -> None:

@@ -1,10 +1,8 @@
 """The errors of a ZooKeeper session, and types for the parts of kazoo that zktui calls."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     from zktui.core.interfaces.znodes import WatchListener
@@ -12,9 +10,6 @@ if TYPE_CHECKING:
 
 MAX_DIAL_SECONDS = 10.0
 """The upper bound on the time that any `Dialer` takes."""
-
-
-T_co = TypeVar("T_co", covariant=True)
 
 
 class SessionLostError(Exception):
@@ -51,10 +46,10 @@ SessionId = tuple[int, bytes]
 """A session's id and password, with which it can be resumed through another member before it expires."""
 
 
-class PendingResult(Protocol[T_co]):
+class PendingResult[T](Protocol):
     """The part of kazoo's IAsyncResult that zktui uses."""
 
-    def get(self, block: bool = True, timeout: float | None = None) -> T_co: ...
+    def get(self, block: bool = True, timeout: float | None = None) -> T: ...
 
 
 class RawStat(Protocol):

@@ -4,8 +4,6 @@ A follower keeps reporting `follower` for seconds after its leader froze, and a 
 frozen. A `sync` distinguishes the two cases, because the follower forwards it and only a live leader replies.
 """
 
-from __future__ import annotations
-
 from zktui.clients.zookeeper.protocol.resumer import PodSessionResumer
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.session_pool import SessionPool

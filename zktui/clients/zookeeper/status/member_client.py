@@ -1,7 +1,5 @@
 """Queries individual servers for their status, their membership, and whether they have caught up."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time
@@ -9,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.cons import parse_cons
@@ -88,8 +86,6 @@ _REFUSAL_TTL_STARTING = 0.5
 _REFUSAL_TTL_TERMINATING = 3.0
 """The same for a pod that is terminating."""
 _QUEUE_THREADS = 64
-
-T = TypeVar("T")
 
 
 @dataclass
@@ -274,7 +270,7 @@ class PodMemberClient:
         self.limiter.set_endpoint(pod.key, endpoint)
         return endpoint
 
-    async def _run(self, ensemble: Ensemble, pod: Pod, work: Callable[[], T], *, opens_session: bool = False) -> T:
+    async def _run[T](self, ensemble: Ensemble, pod: Pod, work: Callable[[], T], *, opens_session: bool = False) -> T:
         """Run a request to a member in a thread. It is counted until it ends, even if its caller is cancelled."""
         has_to_wait = self._in_flight[pod.uid] >= self.limits.track(ensemble, pod).limit.capacity
         if has_to_wait:
@@ -574,7 +570,7 @@ class PodMemberClient:
             ]
             async with asyncio.timeout(timeout + MAX_DIAL_WAIT + _TIMEOUT_MARGIN):
                 conf, cons, dump = await asyncio.gather(*queries)
-        except (TimeoutError, RuntimeError):  # RuntimeError: the pool is closed, because zktui is exiting.
+        except TimeoutError, RuntimeError:  # RuntimeError: the pool is closed, because zktui is exiting.
             return MemberSessions()
         return _parse_sessions(conf, cons, dump)
 
@@ -583,7 +579,7 @@ class PodMemberClient:
         try:
             async with asyncio.timeout(2 * (timeout + MAX_DIAL_WAIT) + _TIMEOUT_MARGIN):
                 return await self._run(ensemble, pod, work)
-        except (TimeoutError, RuntimeError):  # RuntimeError: the pool is closed, because zktui is exiting.
+        except TimeoutError, RuntimeError:  # RuntimeError: the pool is closed, because zktui is exiting.
             return MemberDetail()
 
     def set_admin_port(self, ensemble: Ensemble, pod: Pod, port: int | None) -> bool:
@@ -665,7 +661,7 @@ class PodMemberClient:
 
         return await self._read_load(build_reply_query(word), ensemble, pod, timeout)
 
-    async def _read_load(self, query: LoadQuery[T], ensemble: Ensemble, pod: Pod, timeout: float) -> Reply[T]:
+    async def _read_load[T](self, query: LoadQuery[T], ensemble: Ensemble, pod: Pod, timeout: float) -> Reply[T]:
         sent_at = self._clock.now()
         if reason := not_running_reason(pod):
             return NoResponse(reason, sent_at, sent=False)
@@ -683,7 +679,7 @@ class PodMemberClient:
         """Return the reply to a word, or "" if it failed, is disabled, or the server is not serving."""
         try:
             text = send_word(self._dialer, pod, port, word, timeout)
-        except (NoReplyError, OSError):
+        except NoReplyError, OSError:
             return ""
         return "" if disabled_reason(text) or text.startswith(NOT_SERVING_MESSAGE) else text
 

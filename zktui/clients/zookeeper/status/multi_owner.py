@@ -1,7 +1,5 @@
 """Queries an ensemble with several owner groups, using each server's own group's settings."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

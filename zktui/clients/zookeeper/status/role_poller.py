@@ -5,8 +5,6 @@ consumer has to process. The AdminServer keeps its connections open, and its `le
 has a 140-byte reply and is not logged. Like `srvr`, it succeeds only while the server is serving.
 """
 
-from __future__ import annotations
-
 import asyncio
 import enum
 import re
@@ -229,7 +227,7 @@ class RolePoller:
                 return
             sock.setblocking(False)
             _, member.connection = await asyncio.get_running_loop().create_connection(AdminConnection, sock=sock)
-        except (OSError, RuntimeError):  # RuntimeError: the pool is closed, because zktui is exiting.
+        except OSError, RuntimeError:  # RuntimeError: the pool is closed, because zktui is exiting.
             member.not_before = self._clock.now() + _RETRY_INTERVAL
         finally:
             member.connect_task = None

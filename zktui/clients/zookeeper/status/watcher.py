@@ -1,7 +1,5 @@
 """A `DeltaSource` that repeatedly polls the members of all ensembles in view."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext

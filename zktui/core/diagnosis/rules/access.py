@@ -1,7 +1,5 @@
 """Problems that keep clients from reaching members that serve."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from zktui.core.advice.command_hints import format_kubectl

@@ -1,7 +1,5 @@
 """Maintenances and rollouts of zktui that are in progress, or were left unfinished."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.advice.command_hints import format_zktui

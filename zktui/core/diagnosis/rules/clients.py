@@ -1,7 +1,5 @@
 """Problems from which clients suffer although the ensemble has a quorum."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 from zktui.core.advice.command_hints import format_zktui

@@ -1,7 +1,5 @@
 """Members whose data differs. No rule says which member is right, because the majority can be wrong."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.advice.command_hints import format_zktui

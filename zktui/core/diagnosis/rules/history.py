@@ -1,7 +1,5 @@
 """Problems that only the last ten minutes show."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

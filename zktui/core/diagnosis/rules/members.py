@@ -1,7 +1,5 @@
 """Members that are down, have no pod, keep restarting, or have a sidecar that fails."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.advice.command_hints import format_kubectl, format_zktui

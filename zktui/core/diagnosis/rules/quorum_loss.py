@@ -3,8 +3,6 @@
 The advice rests only on what was observed. A member whose state is unknown is neither blamed nor counted on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 

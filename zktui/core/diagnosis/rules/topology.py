@@ -1,7 +1,5 @@
 """Faults in how an ensemble is put together: its voter lists, its placement, its PDBs and its annotations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.advice.command_hints import format_kubectl, format_zktui, get_connection_flags

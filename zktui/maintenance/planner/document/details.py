@@ -1,7 +1,5 @@
 """The details that `--explain` adds to a plan: each simulated step, each member's move, and the other pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.core.kube.objects import PodKey

@@ -1,7 +1,5 @@
 """Lists a plan's findings with their remedies, and counts those that repeat for many nodes or pods."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """The plan's table of nodes in drain order, with the members that move."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """Builds the plan's document: the verdict, then blockers and warnings, then one table of the nodes in drain order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.advice import command_hints

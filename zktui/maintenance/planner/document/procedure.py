@@ -1,7 +1,5 @@
 """Says in plain sentences what a run does with each node, and when it waits for the user."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, NodeCheck, Options, Until

@@ -1,7 +1,5 @@
 """The first line of a plan: whether the run can start, and what it costs."""
 
-from __future__ import annotations
-
 import enum
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Describes --exec and --until: the command for each node, and the condition to wait for."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.maintenance.model.options import Options, Until

@@ -1,7 +1,5 @@
 """Passes the AdminServer's port from the inspected zoo.cfg to the client. No four-letter word reports it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from zktui.core.discovery.client_ports import parse_listen_ports

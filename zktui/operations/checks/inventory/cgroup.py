@@ -1,7 +1,5 @@
 """The two readings of a container's cgroup that an inspection takes."""
 
-from __future__ import annotations
-
 from zktui.core.health.cgroup import CgroupReading
 from zktui.operations.checks.inventory.model import ContainerInspection
 from zktui.readers.containers.cgroup import parse_reading

@@ -3,8 +3,6 @@
 Nothing is changed, except by the write check if it is requested.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 

@@ -4,8 +4,6 @@ Three follow each other, because each finds the paths for the next: the processe
 fourth runs what can hang, which is DNS lookups and election paths, so that it takes no other results with it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 

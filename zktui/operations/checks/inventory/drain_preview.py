@@ -1,7 +1,5 @@
 """Preview a maintenance of the members' nodes, together and one by one, using the maintenance service's review."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Protocol

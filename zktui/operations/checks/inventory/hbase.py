@@ -4,8 +4,6 @@ Source: HBase's ZKConfig.makeZKProps. `hbase.zookeeper.property.X` becomes X, an
 server lines, with ids starting at 0.
 """
 
-from __future__ import annotations
-
 import re
 
 from zktui.core.zookeeper.config_file import HIDDEN_VALUE, SECRET_KEY_PATTERN

@@ -5,8 +5,6 @@ in the log4j 2 manual. Element names are case-insensitive, the properties format
 APPENDER` exists since 2.17.2.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 If no logging configuration is beside zoo.cfg, the class path is searched. The last resort is the tail of the log.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Mapping, Sequence
 
@@ -84,7 +82,7 @@ async def _read_log_tail(logs: LogSource, pod: Pod, container: str) -> Lookup[tu
                 batch = await anext(stream)
                 lines += [line.text for line in batch.lines]
                 end_reason = batch.end_reason
-    except (TimeoutError, StopAsyncIteration):
+    except TimeoutError, StopAsyncIteration:
         pass  # A followed log never ends by itself.
     finally:
         if isinstance(stream, AsyncGenerator):

@@ -1,7 +1,5 @@
 """Locate a member's files from its configuration file, or else from its flags, or else from its reply to `conf`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

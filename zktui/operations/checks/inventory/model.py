@@ -1,9 +1,6 @@
 """The inventory: everything that the checks of one ensemble evaluate, collected at one time."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import Generic, TypeVar
 
 from msgspec import Struct
 
@@ -22,21 +19,18 @@ from zktui.operations.checks.inventory.member_paths import MemberPaths
 STANDALONE_SOURCE = "standalone"
 """The `source` of the configuration that is synthesized for a standalone server."""
 
-T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
 
-
-class Lookup(Struct, Generic[T_co], frozen=True):
+class Lookup[T](Struct, frozen=True):
     """A value, or the reason why it is unknown. If `absent` is set, it is known not to exist."""
 
-    value: T_co | None = None
+    value: T | None = None
     reason: str = "not collected"
     absent: bool = False
     unanswered: bool = False
     """Whether the request failed for a reason that says nothing about its subject, such as a timeout."""
 
 
-def to_lookup(reply: Reply[T], subject: str) -> Lookup[T]:
+def to_lookup[T](reply: Reply[T], subject: str) -> Lookup[T]:
     """Convert a reply to a lookup. A 404 means absent, and any other failure means unknown."""
     match reply:
         case Success(value=value):

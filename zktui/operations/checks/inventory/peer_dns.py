@@ -4,8 +4,6 @@ A server line can name a pod under its headless Service (`zk-0.zk-hs`), a Servic
 IP address. A line is matched to a member by server id, never by name.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable
 

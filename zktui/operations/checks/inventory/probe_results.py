@@ -1,7 +1,5 @@
 """The kubelet's results of a member's probes. zktui never runs a probe itself, because one can change the ensemble."""
 
-from __future__ import annotations
-
 import re
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Reads the probes of a container's spec. `core.inspection.probes` classifies their commands."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec import Struct

@@ -4,8 +4,6 @@ Many images start as root and switch to another user for the server (gosu, setpr
 container then describes only that command, not the server.
 """
 
-from __future__ import annotations
-
 import re
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Parse untrusted XML from a container safely."""
 
-from __future__ import annotations
-
 from xml.etree import ElementTree
 
 

@@ -1,7 +1,5 @@
 """The check of the certificate that the TLS client port serves. The shared diagnosis decides what is a problem."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from zktui.core.diagnosis.problem import Severity

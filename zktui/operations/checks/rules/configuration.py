@@ -5,8 +5,6 @@ ZooKeeper Administrator's Guide (`conf`, dynamic configuration). ZooKeeper reads
 its running server can differ.
 """
 
-from __future__ import annotations
-
 import enum
 import re
 from collections import Counter

@@ -4,8 +4,6 @@ Sources: "Creating a ZooKeeper ensemble" in the Kubernetes tutorial (two Service
 docs/guides/deploy.md on making a PDB count serving members.
 """
 
-from __future__ import annotations
-
 import math
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence

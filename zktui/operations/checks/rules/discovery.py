@@ -4,8 +4,6 @@ Sources: "Achieving consensus" in the Kubernetes tutorial, the EndpointSlice API
 networking properties (networkaddress.cache.ttl and .negative.ttl in java.security, and sun.net.inetaddr.ttl).
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Evaluate a container's last termination, and whether it is recent enough to report."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.core.diagnosis.exits import ExitKind, ExitVerdict, judge_exit, shorten_message

@@ -4,8 +4,6 @@ Where a pod setting is changed depends on the pods' owner: each StatefulSet, eac
 resource. An operator would revert a patch to the objects that it manages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from zktui.core.advice import command_hints

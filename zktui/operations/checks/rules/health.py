@@ -3,8 +3,6 @@
 The shared diagnosis decides what is a problem. A signal that is unavailable or undecided is skipped, never unknown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 
 from msgspec import Struct

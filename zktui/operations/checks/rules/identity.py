@@ -3,8 +3,6 @@
 Source: "Facilitating leader election" in the Kubernetes tutorial "Running ZooKeeper" (hostname, myid, FQDN).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from zktui.core.kube.objects import Pod

@@ -1,7 +1,5 @@
 """Checks the paths of the members that are looking for a leader. The shared diagnosis decides which failure counts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.diagnosis.facts import Facts

@@ -5,8 +5,6 @@ its late releases, logback since 3.8), and the manuals of logback and log4j 1.2.
 output, by default with containerLogMaxSize 10Mi and containerLogMaxFiles 5.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable, Mapping

@@ -5,8 +5,6 @@ The rules are those of docs/maintenance.md. Nothing is evaluated again here: the
 reported as they are.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """The configured voters that have no pod, and how to remove those that were scaled away."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.core.advice import command_hints

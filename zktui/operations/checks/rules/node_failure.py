@@ -5,8 +5,6 @@ the well-known labels kubernetes.io/hostname and topology.kubernetes.io/zone. A 
 its selector matches, so it has no effect unless it matches the template's labels.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations_with_replacement
 

@@ -5,8 +5,6 @@ rolling updates), apps/v1 StatefulSet (a rolling update ignores PDBs), and the J
 heap).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from decimal import Decimal

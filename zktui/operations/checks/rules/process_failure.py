@@ -5,8 +5,6 @@ and core/v1 ContainerStatus. docs/guides/deploy.md lists what a StatefulSet need
 for serving.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Sequence

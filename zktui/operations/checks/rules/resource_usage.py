@@ -1,7 +1,5 @@
 """Shows each server container's memory and CPU throttling. Both are high on many healthy servers, so neither warns."""
 
-from __future__ import annotations
-
 from zktui.core.health.cgroup import CgroupReading, count_periods
 from zktui.operations.checks.inventory.cgroup import FIRST_READING, SECOND_READING, get_reading
 from zktui.operations.checks.inventory.model import Inventory

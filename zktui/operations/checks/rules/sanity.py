@@ -4,8 +4,6 @@ Sources: "Sanity testing the ensemble" in the Kubernetes tutorial, and ZooKeeper
 acknowledged once a majority has it. A read can be stale unless it follows a `sync` through the same member.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from zktui.core.kube.objects import Pod

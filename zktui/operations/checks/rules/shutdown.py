@@ -3,8 +3,6 @@
 Source: pid_namespaces(7) on the signals of PID 1. The kubelet runs a preStop hook before it sends SIGTERM.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -5,8 +5,6 @@ affinity), and the ZooKeeper Administrator's Guide (autopurge is off unless purg
 a server).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """How to release the members that stay Terminating on a dead node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.advice.command_hints import format_kubectl

@@ -4,8 +4,6 @@ Sources: apps/v1 StatefulSet (a rolling update ignores PDBs, and starts at the h
 (RollingUpdate creates the new pod before the old one has terminated, and Recreate creates it afterwards).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from zktui.core.kube.manager_profiles import Setting

@@ -1,7 +1,5 @@
 """The run screen's main pane: the headline, the selected node's steps, and what the run is waiting for."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from textual.content import Content

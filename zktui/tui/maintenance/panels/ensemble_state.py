@@ -1,7 +1,5 @@
 """The state of an ensemble during a run: one chip for each member, and one sentence on the quorum."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterator, Sequence
 

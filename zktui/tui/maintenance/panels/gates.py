@@ -1,7 +1,5 @@
 """The rows for a pod's pre-eviction checks: what fails, why, and the key that would help."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE

@@ -1,7 +1,5 @@
 """The lines at the top of the run screen: the member chips with the quorum sentence, and the progress bar."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain
 

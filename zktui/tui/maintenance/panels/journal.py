@@ -1,7 +1,5 @@
 """The run screen's journal pane, with the lines that a run prints on the command line."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.maintenance.model.run import JournalEvent, JournalKind

@@ -4,8 +4,6 @@ The run's own record lags behind the cluster, and stops when the run ends. Only 
 member is up, so that no two panels can disagree about it.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """The live state of a drained node: its readiness, heartbeat, boot ID and versions."""
 
-from __future__ import annotations
-
 from zktui.maintenance.model.node_work import LATE_HEARTBEAT_AGE, NodeHealth
 from zktui.maintenance.model.run import NodeRun
 from zktui.tui.support.text import Span

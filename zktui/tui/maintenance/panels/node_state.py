@@ -1,7 +1,5 @@
 """The state of each node of a run: its phase, its members, its elapsed time, and the steps that apply to it."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Collection, Iterator, Mapping, Sequence
 

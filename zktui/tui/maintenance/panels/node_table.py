@@ -1,7 +1,5 @@
 """The run screen's table of nodes, and the line of steps for one node."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

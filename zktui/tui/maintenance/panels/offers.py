@@ -1,7 +1,5 @@
 """The commands that the user can give to a run in its current state."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from zktui.maintenance.model.node_work import WaitKind, WorkChoice

@@ -1,7 +1,5 @@
 """The run screen's PDB pane: the allowed disruptions, and a step chart of them in box-drawing characters."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from zktui.maintenance.model.run import BudgetSample

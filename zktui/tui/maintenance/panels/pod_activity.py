@@ -1,7 +1,5 @@
 """The Kubernetes Events and the end of the log of the member that is moving. They are only displayed."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Iterable, Sequence
 from contextlib import aclosing

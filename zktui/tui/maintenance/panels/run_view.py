@@ -1,7 +1,5 @@
 """The one state from which every panel of the run screen is drawn. `build_run_view` is a pure function."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """The at-a-glance status of a run: a rating of the ensemble's safety, and a headline for the run."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The banner that shows the headline of a review or of an unfinished run."""
 
-from __future__ import annotations
-
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 from textual.content import Content

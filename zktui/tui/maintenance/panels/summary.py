@@ -1,7 +1,5 @@
 """The summary of an ended run: what is left to do, and what became of each member and node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from zktui.core.advice import command_hints
@@ -43,7 +41,7 @@ def build_final_rows(view: RunView) -> list[PageRow]:
     rows += [_build_warning_row(text) for text in outcome.not_back]
     rows += [_build_warning_row(f"{node.describe()}.") for node in outcome.crowded]
     rows += _iter_command_rows(run)
-    rows += map(_build_session_row, outcome.sessions, outcome.describe_sessions())
+    rows += map(_build_session_row, outcome.sessions, outcome.describe_sessions(), strict=True)
 
     missing_first = sorted(view.moves, key=lambda move: not move.is_missing)
     rows += [build_move_row(move) for move in missing_first]

@@ -1,7 +1,5 @@
 """Formatting that the run screen's panels and dialogs share."""
 
-from __future__ import annotations
-
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.plan import Action
 from zktui.util.text import format_duration

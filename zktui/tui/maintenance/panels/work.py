@@ -1,7 +1,5 @@
 """The progress of --exec, --until and the node checks on the run screen: choices, timeouts and the output."""
 
-from __future__ import annotations
-
 from itertools import accumulate
 
 from zktui.maintenance.model.node_checks import CheckWait

@@ -1,7 +1,5 @@
 """The output, changes, rejections and exit codes of `zktui znode …` on an in-memory tree."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """A password file may come from any editor or from a pipe, and is never read without a limit."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

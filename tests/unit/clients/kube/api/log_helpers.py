@@ -1,7 +1,5 @@
 """Builds a pod and its log for the fake API server, and reads the log through the client."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from contextlib import aclosing

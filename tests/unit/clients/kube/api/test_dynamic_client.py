@@ -1,7 +1,5 @@
 """Tests for the dynamic client: the paths, patches and preconditions that it sends, and the replies it returns."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

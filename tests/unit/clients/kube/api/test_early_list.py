@@ -1,7 +1,5 @@
 """Tests for the lists that are requested beside the check of the API server."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Tests for the Kubernetes Events that the recorder sends."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from aiohttp import web

@@ -1,7 +1,5 @@
 """Tests for the list cache, which serves repeated lists from a watch but never lags behind other reads."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import aclosing
 from typing import Any

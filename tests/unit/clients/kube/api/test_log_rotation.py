@@ -1,7 +1,5 @@
 """Tests that rotated logs and kubelet errors are reported instead of being treated as a complete log."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for following and reading container logs."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests that a taint patch, applied as the API server applies it, leaves other taints intact."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the typed client: the requests that it sends, and how it classifies replies."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 

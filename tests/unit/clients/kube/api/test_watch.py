@@ -1,7 +1,5 @@
 """Tests for the sources that list and then watch a resource, and for their recovery from failures."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import AsyncGenerator

@@ -1,7 +1,5 @@
 """Tests for the credentials and TLS trust that a kubeconfig or a service account provides."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import ssl

@@ -1,7 +1,5 @@
 """Tests that no credential plugin outlives zktui."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import threading

@@ -1,7 +1,5 @@
 """Tests that expiring credentials are renewed in a long session, and that renewal failures are reported."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

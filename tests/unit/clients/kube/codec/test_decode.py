@@ -1,9 +1,7 @@
 """Tests for decoding API objects into the domain model."""
 
-from __future__ import annotations
-
 import json
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import pytest
@@ -25,11 +23,10 @@ from zktui.core.kube.objects import (
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.util.text import parse_timestamp
 
-T = TypeVar("T")
 EMPTY: dict[str, Any] = {}
 
 
-def to_struct(body: Any, struct_type: type[T]) -> T:
+def to_struct[T](body: Any, struct_type: type[T]) -> T:
     return msgspec.json.decode(json.dumps(body).encode(), type=struct_type)
 
 

@@ -1,7 +1,5 @@
 """Tests for finding the init container that a pod waits for."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

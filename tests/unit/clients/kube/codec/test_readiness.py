@@ -1,7 +1,5 @@
 """Tests for the times of a pod's Ready condition."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that msgspec decoders can be created from many threads at once."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -4,8 +4,6 @@ If `kubectl get nodes` works, zktui works as the same user. If kubectl rejects t
 contains a secret, and neither does the debug log. The snapshot holds zktui's exit code and message for each rejection.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """Exec and port-forward handshakes against a server that is scripted byte by byte."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import random

@@ -1,7 +1,5 @@
 """Tests for proxy selection. The expected values are those of Go's http.ProxyFromEnvironment (go 1.26)."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for requests, watches, port-forwards and exec through every kind of proxy, and for proxy errors."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

@@ -1,7 +1,5 @@
 """Tests for connecting to the API server: kubeconfig errors, failed first requests and credential reloads."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

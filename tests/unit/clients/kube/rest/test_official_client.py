@@ -1,7 +1,5 @@
 """Requests through the official Kubernetes client, and both ways of importing it."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Tests that throttled and interrupted requests are retried as in client-go."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

@@ -1,7 +1,5 @@
 """Tests for running commands through `pods/exec`, against well-behaved and faulty servers."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for port-forwarding over WebSocket, and for the WebSocket frame reader."""
 
-from __future__ import annotations
-
 import asyncio
 import resource
 import select

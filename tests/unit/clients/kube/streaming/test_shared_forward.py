@@ -1,7 +1,5 @@
 """Tests of a member's polls through a shared port-forward, against a container runtime that misbehaves on request."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests for SPDY port-forward errors, which containerd sends after the data stream has ended."""
 
-from __future__ import annotations
-
 import asyncio
 import select
 import socket

@@ -3,8 +3,6 @@
 The server side is the demo cluster's implementation, which tests/unit/demo checks against kubectl.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Tests that tunnel acknowledgments distinguish a slow tunnel from an unresponsive server."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

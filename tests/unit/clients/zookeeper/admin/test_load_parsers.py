@@ -1,7 +1,5 @@
 """Tests for the parsers of counters and connections. The `load-` replies are excerpts from ZooKeeper 3.9.4."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

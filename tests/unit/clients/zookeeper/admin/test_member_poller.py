@@ -3,8 +3,6 @@
 A report is dated by its request, and a tunnel failure is never blamed on the member.
 """
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 The replies are recorded from ZooKeeper 3.4.14, 3.5.10, 3.6.4 and 3.9.4 (three voters, one observer), or malformed.
 """
 
-from __future__ import annotations
-
 import json
 import queue
 import socket

@@ -1,7 +1,5 @@
 """Tests for servers that are bound to the pod IP, where a refused port-forward does not mean that they are down."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import socket

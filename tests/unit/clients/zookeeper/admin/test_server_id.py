@@ -1,7 +1,5 @@
 """Tests for finding a member's server ID from requests that are sent anyway."""
 
-from __future__ import annotations
-
 import json
 import random
 import socket

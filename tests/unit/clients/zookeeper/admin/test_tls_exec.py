@@ -1,7 +1,5 @@
 """Tests for polling by OpenSSL inside the container, for servers that need client certificates and lack AdminServer."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Tests for reading the membership from zoo.cfg, because ZooKeeper 3.4 servers do not report it."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 
 import pytest

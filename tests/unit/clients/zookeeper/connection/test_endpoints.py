@@ -1,7 +1,5 @@
 """Tests for finding and caching the endpoint of a server that serves clients in an unusual way."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator, Generator

@@ -1,7 +1,5 @@
 """Tests that zktui stays within a member's maxClientCnxns, measured by the connections on the server's side."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import select

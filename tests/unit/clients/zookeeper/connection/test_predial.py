@@ -1,7 +1,5 @@
 """Tests for the pool of pre-dialed connections, with a clock that only dials and the tests advance."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests that a deleted pod's cached membership expires and its session is closed."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 from unittest.mock import Mock

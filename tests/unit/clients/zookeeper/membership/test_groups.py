@@ -1,7 +1,5 @@
 """Tests for reading groups and weights from each membership source."""
 
-from __future__ import annotations
-
 import json
 import socket
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for reading tick settings from the servers' zoo.cfg when the manifest does not declare them."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for reading the voter views of real servers that allow only `srvr`, as by default."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests that no session leaks when shutdown races with its use."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests of a member's numbers about its clients: their connections, and their expired sessions."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import threading

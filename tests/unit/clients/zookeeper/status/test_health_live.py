@@ -1,7 +1,5 @@
 """Stages each problem on real servers, and tests that healthy ones of several releases cause none."""
 
-from __future__ import annotations
-
 import asyncio
 import resource
 import shutil

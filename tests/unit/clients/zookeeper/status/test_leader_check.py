@@ -1,7 +1,5 @@
 """Tests for checking an unreachable leader through a follower, on three real ZooKeeper servers."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterator
@@ -43,7 +41,7 @@ def wait_for_roles(servers: LocalEnsemble) -> dict[ServerMode, str]:
         for name in servers.hosts:
             try:
                 roles[parse_srvr(send_word(dialer, make_pod(name).key, 2181, "srvr", 2.0)).mode] = name
-            except (NoReplyError, OSError):
+            except NoReplyError, OSError:
                 roles[ServerMode.UNREACHABLE] = name
         if roles.keys() == {ServerMode.LEADER, ServerMode.FOLLOWER}:
             return roles

@@ -1,7 +1,5 @@
 """Tests for the clients against three real ZooKeeper servers that are frozen, killed and restarted."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading

@@ -1,7 +1,5 @@
 """Compares the load figures with what kazoo clients measure themselves, on real servers."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import asynccontextmanager

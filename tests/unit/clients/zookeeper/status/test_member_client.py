@@ -1,7 +1,5 @@
 """Tests for how the member client reports replies, timeouts, and failures that are not the member's fault."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import socket

@@ -1,7 +1,5 @@
 """Tests for polling an idle member's role over a persistent AdminServer connection, with `srvr` as the fallback."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

@@ -1,7 +1,5 @@
 """Tests that a slow first contact is not final, and that no reader task outlives `PodMemberClient.close`."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import time

@@ -1,7 +1,5 @@
 """Tests for the member watcher in virtual time: its polling schedule, its deltas and its cleanup."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Tests that an internal error while reading one member makes it unknown and leaves the others unaffected."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

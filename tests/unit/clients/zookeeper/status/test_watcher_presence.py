@@ -1,7 +1,5 @@
 """Tests for how the watcher reacts to pods that appear, cannot be polled, or change state."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import asynccontextmanager

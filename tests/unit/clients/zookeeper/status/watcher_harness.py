@@ -1,7 +1,5 @@
 """Runs the member watcher against fake members in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import asynccontextmanager

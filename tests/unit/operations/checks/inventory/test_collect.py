@@ -1,7 +1,5 @@
 """Tests that inventory collection runs commands in each member's own container and reads the pod's controller."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for ZooKeeper servers run by HBase, which use hbase-site.xml instead of zoo.cfg and log with Log4j 2."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.operations.checks.builders import make_ensemble

@@ -1,7 +1,5 @@
 """Tests for finding a logging configuration outside the config directory, and for reading log tails."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

@@ -1,7 +1,5 @@
 """Tests for locating a member's configuration files and data directories."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.operations.checks.builders import COMMAND, PS_OUTPUT, ZOO_CFG, make_ensemble

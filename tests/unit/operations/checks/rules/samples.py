@@ -1,7 +1,5 @@
 """Sample objects and results that the rules of each chapter read from an inventory."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for the checks that detect configuration drift between members."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

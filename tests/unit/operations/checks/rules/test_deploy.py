@@ -1,7 +1,5 @@
 """Tests for the checks of an ensemble's members, Services, PDB and pod management policy."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the checks of server lines, endpoints and DNS."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for check results under each kind of pod controller, and that every fix targets an existing object."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Tests for the checks of each member's hostname, FQDN and myid."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Tests for parsing logging configurations, and for the checks of log level and destination."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests for the maintenance checks (chapter 11), using the real planner on a simulated cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for the checks that an ensemble survives the loss of a node or a zone."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests for the checks of the server's user, resources, heap and update strategy."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

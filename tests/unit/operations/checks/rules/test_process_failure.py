@@ -1,7 +1,5 @@
 """Tests for the checks of probes, restart policy, container exits and the process tree."""
 
-from __future__ import annotations
-
 import copy
 import json
 import shlex

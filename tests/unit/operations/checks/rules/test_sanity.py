@@ -1,7 +1,5 @@
 """Tests for the checks that sync, write and read through each member."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Tests of the checks that judge a lingering pod."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from typing import Any

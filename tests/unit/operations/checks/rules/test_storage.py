@@ -1,7 +1,5 @@
 """Tests for the checks of PVCs, volumes, disk space and autopurge."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest
