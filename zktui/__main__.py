@@ -9,6 +9,7 @@ import sys
 from contextlib import suppress
 
 from zktui.util import gc_tuning
+lazy from zktui.cli import main as cli
 
 
 def main() -> int:
@@ -20,8 +21,6 @@ def main() -> int:
         gc_tuning.defer_collection()
         # If Ctrl-C interrupts msgspec's own import of datetime, msgspec ignores the error and later segfaults.
         importlib.import_module("datetime")
-        from zktui.cli import main as cli  # noqa: PLC0415  # inside the try, to catch Ctrl-C
-
         code = cli.main()
         # All output is written, so Ctrl-C may end the process silently from here on.
         signal.signal(signal.SIGINT, signal.SIG_DFL)

@@ -1,9 +1,10 @@
 """The session that `cli.bootstrap` passes to a front end, with the store and the connected clients."""
 
+from __future__ import annotations  # Otherwise the types of fields would load their lazy imports.
+
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from zktui.config.settings import EMPTY_CONFIG, Settings, UserConfig
 from zktui.core.interfaces import (
@@ -20,17 +21,17 @@ from zktui.core.interfaces import (
 )
 from zktui.core.interfaces.ports import PortInspector
 from zktui.readers.store import Store
-
-if TYPE_CHECKING:
-    from zktui.core.interfaces.znodes import ZnodeConnector
-    from zktui.incident.model import IncidentSources
-    from zktui.logs.tap import LogTap
-    from zktui.maintenance.engine.runner import Engine
-    from zktui.maintenance.service import MaintenanceService
-    from zktui.operations.checks.service import EnsembleInspector
-    from zktui.operations.drills.service import DrillService
-    from zktui.operations.restart.service import RestartService
-    from zktui.operations.rollout.service import RolloutService
+lazy from zktui.core.interfaces.znodes import ZnodeConnector
+lazy from zktui.incident.model import IncidentSources
+lazy from zktui.logs.tap import LogTap
+lazy from zktui.maintenance.engine.runner import Engine
+lazy from zktui.maintenance.service import MaintenanceService
+lazy from zktui.operations.checks.service import EnsembleInspector
+lazy from zktui.operations.drills.service import DrillService
+lazy from zktui.operations.restart.model import RestartClients
+lazy from zktui.operations.restart.service import RestartService
+lazy from zktui.operations.rollout.service import RolloutService
+lazy from zktui.operations.rollout.snapshot import RolloutClients
 
 
 @dataclass(frozen=True)
@@ -87,9 +88,6 @@ class Session:
     @cached_property
     def rollouts(self) -> RolloutService | None:
         """The service for deploys and rollouts, or None if there is no API server."""
-        from zktui.operations.rollout.service import RolloutService  # noqa: PLC0415  # loaded on first use
-        from zktui.operations.rollout.snapshot import RolloutClients  # noqa: PLC0415  # likewise
-
         if self.objects is None:
             return None
         clients = RolloutClients(
@@ -108,9 +106,6 @@ class Session:
     @cached_property
     def restarts(self) -> RestartService | None:
         """The service that restarts one member, or None if there is no API server."""
-        from zktui.operations.restart.model import RestartClients  # noqa: PLC0415  # loaded on first use
-        from zktui.operations.restart.service import RestartService  # noqa: PLC0415  # likewise
-
         if self.objects is None:
             return None
         clients = RestartClients(
@@ -136,14 +131,10 @@ class Session:
     @cached_property
     def log_tap(self) -> LogTap:
         """The source through which the UI follows logs, so that the diagnosis needs no streams of its own."""
-        from zktui.logs.tap import LogTap  # noqa: PLC0415  # loaded on first use
-
         return LogTap(self.logs)
 
     @property
     def incident_sources(self) -> IncidentSources:
-        from zktui.incident.model import IncidentSources  # noqa: PLC0415  # loaded on first use
-
         return IncidentSources(
             logs=self.logs,
             objects=self.objects,

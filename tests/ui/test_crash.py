@@ -11,10 +11,8 @@ from textual.pilot import Pilot
 from tests.ui.fakes import FakeWorld
 from tests.ui.maintenance import run_states
 from zktui.cli import bootstrap
-from zktui.cli.handlers import maintain
 from zktui.maintenance.engine.runner import Engine
 from zktui.session import Session
-from zktui.tui import app as tui_app
 from zktui.tui.app import ZktuiApp
 from zktui.util.concurrency import spawn_task
 
@@ -61,7 +59,7 @@ def run_headless(session: Session, monkeypatch: pytest.MonkeyPatch, action: AppA
 
     monkeypatch.setattr(bootstrap, "_connect", fake_connect)
     monkeypatch.setattr(bootstrap, "open_session", fake_open_session)
-    monkeypatch.setattr(tui_app, "ZktuiApp", HeadlessApp)
+    monkeypatch.setattr(bootstrap, "ZktuiApp", HeadlessApp)
     return bootstrap.run_interactive(session.settings)
 
 
@@ -107,7 +105,7 @@ def test_run_continues_in_terminal_after_crash(
         monkeypatch.setattr(app, "_shutdown", shutdown)
         app.exit()
 
-    monkeypatch.setattr(maintain, "attach_to_run", fake_attach)
+    monkeypatch.setattr(bootstrap, "attach_to_run", fake_attach)
     assert run_headless(session, monkeypatch, exit_with_failing_shutdown) == 1
     ((attached_engine, stderr),) = attach_calls
     assert attached_engine is engine

@@ -25,7 +25,7 @@ class Start:
             async def run_async(self, **_):
                 await super().run_async(headless=True, size=(80, 23), auto_pilot=start.answer)
 
-        monkeypatch.setattr(offer_contexts, "OfferContextsApp", HeadlessApp)
+        monkeypatch.setattr(bootstrap, "OfferContextsApp", HeadlessApp)
         monkeypatch.setattr(bootstrap, "_connect", self.connect)
         monkeypatch.setattr(bootstrap, "_run_app", self.run_app)
 

@@ -3,12 +3,11 @@
 import argparse
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
+lazy from difflib import get_close_matches
 
 from zktui.util.errors import EXIT_USAGE
-
-if TYPE_CHECKING:
-    from zktui.maintenance.model.options import ExecCommand, Hold, NodeCheck, Until
+lazy from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Until
 
 Subparsers = argparse._SubParsersAction  # pyright: ignore[reportPrivateUsage]  # argparse has no public name for it
 
@@ -32,6 +31,8 @@ class Parser(argparse.ArgumentParser):
         examples_text = "\n".join(["examples:", *lines]) if lines else ""
         full_epilog = "\n\n".join(filter(None, (examples_text, epilog)))
         super().__init__(epilog=full_epilog, formatter_class=_HelpFormatter, **options)
+        self.color = False
+        """Help is plain text. Colors would also slow the start of every command, because they need further imports."""
         self.allow_abbrev = False
         """Abbreviations are off: `--acc` would accept an outage, and could match another flag in a later release."""
         self.global_options = self.add_argument_group("global options")
@@ -57,9 +58,9 @@ class Parser(argparse.ArgumentParser):
         self._action_groups.remove(self._positionals)
         self._action_groups.sort(key=lambda group: group.title not in groups)
 
-    def format_help(self) -> str:
+    def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         self._action_groups.sort(key=lambda group: group is self.global_options)  # after the command's own options
-        return super().format_help()
+        return super().format_help(formatter)
 
     def _check_value(self, action: argparse.Action, value: str) -> None:
         """Suggest the nearest command for an unknown one. argparse would list them all, and has no public hook."""
@@ -74,8 +75,6 @@ class Parser(argparse.ArgumentParser):
 
 
 def _describe_unknown_command(name: str, commands: Collection[str]) -> str:
-    from difflib import get_close_matches  # noqa: PLC0415  # only an error needs it
-
     meanings = {command: command for command in commands}
     meanings |= {word: command for word, command in COMMAND_SYNONYMS.items() if command.split()[0] in commands}
     nearest = get_close_matches(name.lower(), meanings, n=1)
@@ -84,7 +83,7 @@ def _describe_unknown_command(name: str, commands: Collection[str]) -> str:
 
 
 class _HelpFormatter(argparse.RawDescriptionHelpFormatter):
-    """Formats help alike on every Python version. It wraps paragraphs, but not text with its own line breaks."""
+    """Shortens the usage line. It wraps paragraphs, but not text with its own line breaks."""
 
     def add_usage(
         self, usage: str | None, actions: Iterable[argparse.Action], groups: Iterable[Any], prefix: str | None = None
@@ -102,11 +101,6 @@ class _HelpFormatter(argparse.RawDescriptionHelpFormatter):
         if action.nargs == argparse.PARSER:
             return str(action.metavar) if action.required else f"[{action.metavar}]"
         return self._format_args(action, action.dest)
-
-    def _format_action_invocation(self, action: argparse.Action) -> str:
-        if not action.option_strings or action.nargs == 0:
-            return super()._format_action_invocation(action)
-        return f"{', '.join(action.option_strings)} {self._format_args(action, action.dest.upper())}"
 
     def _fill_text(self, text: str, width: int, indent: str) -> str:
         if "\n" in text:
@@ -213,16 +207,12 @@ def parse_duration(text: str) -> float:
 
 
 def parse_exec(text: str) -> ExecCommand:
-    from zktui.maintenance.model.options import ExecCommand  # noqa: PLC0415  # only maintain needs it
-
     if not text.strip():
         raise argparse.ArgumentTypeError("the command is empty")
     return ExecCommand(text)
 
 
 def parse_until(text: str) -> Until:
-    from zktui.maintenance.model.options import Until  # noqa: PLC0415  # only maintain needs it
-
     try:
         return Until(text)
     except ValueError:
@@ -230,8 +220,6 @@ def parse_until(text: str) -> Until:
 
 
 def parse_node_check(text: str) -> NodeCheck:
-    from zktui.maintenance.model.options import NodeCheck  # noqa: PLC0415  # only maintain needs it
-
     try:
         return NodeCheck(text)
     except ValueError:
@@ -239,8 +227,6 @@ def parse_node_check(text: str) -> NodeCheck:
 
 
 def parse_hold(text: str) -> Hold:
-    from zktui.maintenance.model.options import Hold, HoldKind  # noqa: PLC0415  # only maintain needs it
-
     if text in (HoldKind.ASK.value, HoldKind.LEAVE.value):
         return Hold(HoldKind(text))
     return Hold(HoldKind.SECONDS, parse_duration(text))

@@ -15,7 +15,7 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from zktui.config.settings import EMPTY_CONFIG, Settings, UserConfig, is_absent
 from zktui.core.advice import command_hints
@@ -30,18 +30,35 @@ from zktui.util.crash_report import CrashReporter
 from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, UsageError, ZktuiError
 from zktui.util.redact import redact_secrets
 from zktui.util.text import sanitize
-
-if TYPE_CHECKING:
-    from zktui.clients.kube.connect import ClusterConnection
-    from zktui.clients.zookeeper.client_probe import SessionProbe
-    from zktui.clients.zookeeper.status.member_client import PodMemberClient
-    from zktui.clients.zookeeper.write_check import SessionWriteChecker
-    from zktui.clients.zookeeper.znode_connect import PodConnector
-    from zktui.core.interfaces.znodes import ClientCredentials, ZnodeClient
-    from zktui.maintenance.service import MaintenanceService
-    from zktui.operations.checks.service import CheckService
-    from zktui.operations.drills.service import DrillService
-
+lazy from zktui.cli.demo_launcher import DemoFaultInjector, export_demo_environment, launch_demo
+lazy from zktui.cli.handlers.console import handle_interrupts
+lazy from zktui.cli.handlers.maintain import attach_to_run, detach_from_run
+lazy from zktui.cli.handlers.plain import PlainShell
+lazy from zktui.clients.kube.connect import ClusterConnection, UnreachableContextError, connect
+lazy from zktui.clients.kube.kubeconfig.loader import SERVICE_ACCOUNT_DIR, find_default_server
+lazy from zktui.clients.zookeeper.admin.port_inspector import PodPortInspector
+lazy from zktui.clients.zookeeper.client_probe import SessionProbe
+lazy from zktui.clients.zookeeper.status.member_client import PodMemberClient
+lazy from zktui.clients.zookeeper.status.multi_owner import MultiOwnerClient
+lazy from zktui.clients.zookeeper.status.watcher import MemberWatcher
+lazy from zktui.clients.zookeeper.write_check import SessionWriteChecker
+lazy from zktui.clients.zookeeper.znode_connect import InvalidAddressError, PodConnector, parse_connect_string
+lazy from zktui.clients.zookeeper.znode_connect import connect as connect_to_address
+lazy from zktui.config.loader import read_config
+lazy from zktui.core.interfaces.znodes import ClientCredentials, ZnodeClient
+lazy from zktui.demo.__main__ import main as demo_main
+lazy from zktui.maintenance.planner.own_machine import OwnMachine
+lazy from zktui.maintenance.service import MaintenanceService
+lazy from zktui.maintenance.state.exec_process import ShellLauncher
+lazy from zktui.operations.checks.inventory.collect import InventoryClients
+lazy from zktui.operations.checks.service import CheckService
+lazy from zktui.operations.drills.model import DrillClients
+lazy from zktui.operations.drills.service import DrillService
+lazy from zktui.readers.containers.exec_batch import BatchingExecutor
+lazy from zktui.readers.view_changes import log_view_changes
+lazy from zktui.tui.app import ZktuiApp
+lazy from zktui.tui.offer_contexts import OfferContextsApp
+lazy from zktui.znodes.browser_session import AnonymousConnector
 
 BOOT_ID_FILE = Path("/proc/sys/kernel/random/boot_id")
 REOPEN_DELAY = 2.0
@@ -73,8 +90,6 @@ def run_with_servers(
 
     The command receives a function that opens a session to the named member, or to any member if the name is empty.
     """
-    from zktui.clients.zookeeper.znode_connect import InvalidAddressError, connect, parse_connect_string
-
     try:
         parse_connect_string(address)
     except InvalidAddressError as error:
@@ -82,7 +97,7 @@ def run_with_servers(
 
     def open_client(member: str, credentials: ClientCredentials) -> ZnodeClient:
         try:
-            return connect(address, credentials, member)
+            return connect_to_address(address, credentials, member)
         except InvalidAddressError as error:
             raise UsageError(str(error)) from None
 
@@ -101,8 +116,6 @@ def run_interactive(settings: Settings, fault_injector: FaultInjector | None = N
     """
     gc_tuning.use_single_malloc_arena()
     if settings.plain:
-        from zktui.cli.handlers.plain import PlainShell
-
         return run_with_session(settings, lambda session: PlainShell(session).run())
 
     config = _load_config(settings)
@@ -133,8 +146,6 @@ def _connect_or_offer_contexts(settings: Settings, config: UserConfig) -> tuple[
 
     A user who quits instead gets the error of the current context.
     """
-    from zktui.clients.kube.connect import UnreachableContextError
-
     try:
         return settings, _connect(settings, config)
     except UnreachableContextError as error:
@@ -158,9 +169,6 @@ def _connect_or_offer_contexts(settings: Settings, config: UserConfig) -> tuple[
 
 def _offer_contexts(settings: Settings, config: UserConfig, failed: ClusterContext, reason: str) -> Settings | None:
     """Show the list of contexts. Return the settings for the chosen one, or None if the user quits."""
-    from zktui.cli.handlers.console import handle_interrupts
-    from zktui.tui.offer_contexts import OfferContextsApp
-
     app = OfferContextsApp(settings, config, failed, redact_secrets(reason))
 
     async def run_ui(_: CrashReporter) -> int:
@@ -181,14 +189,10 @@ def _run_app(
     async def run_ui(crashes: CrashReporter) -> int:
         nonlocal next_settings
         deferred = (SourceKind.OTHER_PODS,)
-        from zktui.cli.handlers.console import handle_interrupts
-
         async with open_session(settings, connection, config, deferred=deferred) as session, cancel_leftover_tasks():
             # Start the streams first: the cluster responds in less time than the UI takes to import.
             session.start_first_streams()
             await asyncio.to_thread(import_module, "zktui.tui.app")
-            from zktui.tui.app import ZktuiApp
-
             gc_tuning.freeze_startup_objects()
             app = ZktuiApp(session, crashes.add, fault_injector)
             # After an error in the background the screen cannot be trusted, so the app exits.
@@ -252,8 +256,6 @@ async def _finish_active_run(session: Session, *, unattended: bool) -> int:
     engine = session.engine
     if engine is None or engine.run.status.has_ended:
         return 0
-    from zktui.cli.handlers.maintain import attach_to_run, detach_from_run
-
     if unattended:
         return await detach_from_run(session.maintenance, engine)
     return await attach_to_run(engine)
@@ -263,8 +265,6 @@ def _load_config(settings: Settings) -> UserConfig:
     """Read the user's configuration file, and print its warnings to standard error."""
     if settings.config_path is None or is_absent(settings.config_path):
         return EMPTY_CONFIG
-    from zktui.config.loader import read_config
-
     config = read_config(settings.config_path)
     for warning in config.warnings:
         terminal.write_stderr(f"zktui: {warning}\n")
@@ -283,8 +283,6 @@ def _connect(settings: Settings, config: UserConfig, *, watches: bool = True) ->
     Call this before any event loop or UI starts, so that a wrong context is reported in the terminal and Ctrl-C ends a
     long wait.
     """
-    from zktui.clients.kube.connect import connect
-
     connection = connect(settings.kubeconfig, settings.context, settings.namespace, rules=config.rules)
     try:
         if watches:
@@ -302,8 +300,6 @@ def _get_watched_namespace(settings: Settings, connection: ClusterConnection) ->
 
 
 def _build_write_checker(client: PodMemberClient, clock: Clock) -> SessionWriteChecker:
-    from zktui.clients.zookeeper.write_check import SessionWriteChecker
-
     return SessionWriteChecker(client.session_dialer, clock, client.limits, client.resumer)
 
 
@@ -321,12 +317,6 @@ async def open_session(
     Without `poll`, the members are not polled, which avoids an entry in each server's log. The sources in `deferred`
     start once the data for the first screen has loaded.
     """
-    from zktui.clients.zookeeper.admin.port_inspector import PodPortInspector
-    from zktui.clients.zookeeper.status.member_client import PodMemberClient
-    from zktui.clients.zookeeper.status.multi_owner import MultiOwnerClient
-    from zktui.clients.zookeeper.status.watcher import MemberWatcher
-    from zktui.znodes.browser_session import AnonymousConnector
-
     settings = settings.restrict(config.read_only_reason(connection.context.name))
     _log_guards(settings, config, connection.context)
 
@@ -356,17 +346,9 @@ async def open_session(
     feeds = _SourceFeeds(store, clock, sources, deferred)
 
     def build_probe(writes: bool) -> SessionProbe:
-        from zktui.clients.zookeeper.client_probe import SessionProbe
-
         return SessionProbe(member_client.probe_dialer, clock, writes=writes, limits=member_client.limits)
 
     def build_maintenance() -> MaintenanceService:
-        from zktui.clients.kube.kubeconfig.loader import SERVICE_ACCOUNT_DIR, find_default_server
-        from zktui.maintenance.planner.own_machine import OwnMachine
-        from zktui.maintenance.service import MaintenanceService
-        from zktui.maintenance.state.exec_process import ShellLauncher
-        from zktui.readers.containers.exec_batch import BatchingExecutor
-
         return MaintenanceService(
             connection.cluster,
             members,
@@ -392,9 +374,6 @@ async def open_session(
         )
 
     def build_inspector() -> CheckService:
-        from zktui.operations.checks.inventory.collect import InventoryClients
-        from zktui.operations.checks.service import CheckService
-
         clients = InventoryClients(
             cluster=connection.cluster,
             members=members,
@@ -409,9 +388,6 @@ async def open_session(
         return CheckService(clients, session.maintenance, read_only=settings.read_only)
 
     def build_drills() -> DrillService:
-        from zktui.operations.drills.model import DrillClients
-        from zktui.operations.drills.service import DrillService
-
         return DrillService(
             DrillClients(
                 cluster=connection.cluster,
@@ -430,8 +406,6 @@ async def open_session(
         )
 
     def build_connector() -> PodConnector:
-        from zktui.clients.zookeeper.znode_connect import PodConnector
-
         return PodConnector(
             member_client.session_dialer,
             member_client.limiter,
@@ -505,8 +479,6 @@ class _SourceFeeds:
         is_first_call = not self._tasks
         self._tasks += [spawn_task(self._feed(source), type(source).__name__) for source in due]
         if is_first_call and debug_log.is_enabled():
-            from zktui.readers.view_changes import log_view_changes
-
             self._tasks.insert(0, spawn_task(log_view_changes(self._store), "debug log"))
 
     async def stop(self) -> None:
@@ -553,15 +525,11 @@ def build_holder_identity() -> str:
 
 def serve_demo(options: Sequence[str]) -> int:
     """Run only the demo cluster until Ctrl-C, for `zktui demo --serve`. Return its exit code."""
-    from zktui.demo.__main__ import main
-
-    return main(options)
+    return demo_main(options)
 
 
 def run_demo(settings: Settings, options: Sequence[str]) -> int:
     """Start a demo cluster and run the interactive program on it. Return the program's exit code."""
-    from zktui.cli.demo_launcher import DemoFaultInjector, export_demo_environment, launch_demo
-
     with launch_demo(options) as kubeconfig, export_demo_environment(kubeconfig):
         demo_settings = replace(settings, kubeconfig=str(kubeconfig), context=None, namespace=None)
         code = run_interactive(demo_settings, DemoFaultInjector(kubeconfig))

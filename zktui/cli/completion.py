@@ -14,6 +14,9 @@ from argcomplete.shell_integration import shellcode
 
 from zktui.cli.arguments import get_subcommands
 from zktui.cli.parser import build_parser
+lazy from zktui.clients.kube.kubeconfig.schema import read_kubeconfig
+lazy from zktui.operations.checks.model import Chapter
+lazy from zktui.util.errors import ZktuiError
 
 NO_FILES_DIRECTIVE = ":4"
 FILES_DIRECTIVE = ":0"
@@ -78,16 +81,11 @@ def _complete_namespaces(parsed_args: argparse.Namespace, **_: object) -> Sequen
 
 
 def _complete_chapters(**_: object) -> Sequence[str]:
-    from zktui.operations.checks.model import Chapter  # noqa: PLC0415  # rarely needed
-
     return [chapter.name.lower().replace("_", "-") for chapter in Chapter]
 
 
 def _read_contexts(args: argparse.Namespace) -> Sequence[tuple[str, str]]:
     """Return the kubeconfig's (context, namespace) pairs. Unreadable files are skipped."""
-    from zktui.clients.kube.kubeconfig.schema import read_kubeconfig  # noqa: PLC0415  # rarely needed
-    from zktui.util.errors import ZktuiError  # noqa: PLC0415
-
     paths = getattr(args, "kubeconfig", None) or os.environ.get("KUBECONFIG") or "~/.kube/config"
     pairs: list[tuple[str, str]] = []
     for path in filter(None, paths.split(os.pathsep)):

@@ -20,6 +20,7 @@ from zktui.core.interfaces import FaultChoice
 from zktui.core.kube.unstructured import get_mapping
 from zktui.util.errors import EXIT_USAGE, UsageError, ZktuiError
 from zktui.util.progress_line import ProgressLine
+lazy from zktui.demo.fault_client import FaultApiError, call_fault_api
 
 LEADER_TARGET = "leader"
 SECONDS_TARGET = "20"
@@ -67,8 +68,6 @@ class DemoFaultInjector:
         return f"{ZKTUI_COMMAND} demo --break {fault}={{node}}"
 
     async def _request(self, body: dict[str, Any] | None) -> dict[str, Any]:
-        from zktui.demo.fault_client import FaultApiError, call_fault_api  # noqa: PLC0415  # loaded on first use
-
         try:
             return await asyncio.to_thread(call_fault_api, self._kubeconfig, body)
         except FaultApiError as error:

@@ -22,13 +22,19 @@ from zktui.config.settings import (
 )
 from zktui.util import terminal
 from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_USAGE, UsageError, ZktuiError
+lazy from zktui.cli import bootstrap
+lazy from zktui.cli.completion import complete
+lazy from zktui.cli.debug_flag import describe_invocation, run_with_debug_log
+lazy from zktui.cli.styled_text import format_prose, get_styled_width
+lazy from zktui.config.loader import read_config
+lazy from zktui.util.crash_report import report_crash
+lazy from zktui.util.redact import redact_secrets
+lazy from zktui.util.text import sanitize
 
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code. Errors caused by a user or a server print no traceback."""
     if "_ARGCOMPLETE" in os.environ:
-        from zktui.cli.completion import complete
-
         complete()
     terminal.init_streams()
     try:
@@ -49,8 +55,6 @@ def _main(argv: Sequence[str]) -> int:
             raise UsageError("Windows is not supported.", "Install and run zktui in WSL: https://aka.ms/wsl")
         if (path := vars(args).get("debug_log")) is None:
             return _dispatch(args)
-        from zktui.cli.debug_flag import describe_invocation, run_with_debug_log
-
         return run_with_debug_log(path, describe_invocation(parser, arguments), lambda: _dispatch(args))
     except ZktuiError as error:
         _print_error(error)
@@ -63,8 +67,6 @@ def _main(argv: Sequence[str]) -> int:
             reason = f"Cannot encode {error.object!r} in the locale's encoding, {_FS_ENCODING}."
             terminal.write_stderr(f"zktui: {reason} Set LC_ALL=C.UTF-8.\n")
             return EXIT_USAGE
-        from zktui.util.crash_report import report_crash
-
         report_crash(error, get_state_dir())
         return EXIT_FAILED
 
@@ -121,10 +123,6 @@ def _decode_argument(argument: str) -> str:
 
 def _print_error(error: ZktuiError) -> None:
     """Print the error without secrets and control characters, because it may quote servers, plugins and files."""
-    from zktui.cli.styled_text import format_prose, get_styled_width
-    from zktui.util.redact import redact_secrets
-    from zktui.util.text import sanitize
-
     text = "\n".join(map(sanitize, redact_secrets(str(error)).split("\n")))
     terminal.write_stderr(format_prose(f"zktui: {text}", get_styled_width(sys.stderr)) + "\n")
 
@@ -137,8 +135,6 @@ def _dispatch(args: argparse.Namespace) -> int:
         return registry.load_command(args.command).run(args, settings)
     if not settings.served:
         terminal.require_terminal("For text output, run: zktui status")
-    from zktui.cli import bootstrap
-
     return bootstrap.run_interactive(settings)
 
 
@@ -149,8 +145,6 @@ def _apply_config_errors(settings: Settings) -> Settings:
     """
     if settings.config_path is None or is_absent(settings.config_path):
         return settings
-    from zktui.config.loader import read_config
-
     return settings.restrict(read_config(settings.config_path).global_error_reason())
 
 

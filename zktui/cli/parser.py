@@ -9,6 +9,7 @@ from zktui import __version__
 from zktui.cli import registry
 from zktui.cli.arguments import Parser, add_command, add_debug_log_flag, add_global_flags
 from zktui.util import terminal
+lazy from zktui.util.crash_report import format_versions
 
 DESCRIPTION = "Monitor ZooKeeper on Kubernetes, and drain its nodes without losing quorum."
 EXIT_CODES = {
@@ -41,8 +42,6 @@ class _VersionAction(argparse.Action):
 
     def __call__(self, parser: argparse.ArgumentParser, *_: object, **__: object) -> None:
         if sys.stdout.isatty():
-            from zktui.util.crash_report import format_versions  # noqa: PLC0415  # only --version needs it
-
             terminal.write_stdout(format_versions())
         else:
             terminal.write_stdout(f"zktui {__version__}\n")

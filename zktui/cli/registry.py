@@ -4,11 +4,10 @@ import argparse
 from collections.abc import Callable, Sequence
 from importlib import import_module
 from itertools import chain
-from typing import TYPE_CHECKING, Protocol, cast
+from typing import Protocol, cast
 
-if TYPE_CHECKING:
-    from zktui.cli.arguments import Parser
-    from zktui.config.settings import Settings
+lazy from zktui.cli.arguments import Parser
+lazy from zktui.config.settings import Settings
 
 COMMAND_GROUPS = {
     "maintain nodes and members": ("maintain", "restart", "where", "resume", "abort", "runs"),

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from pathlib import Path
 from typing import Any, NamedTuple, cast
+lazy from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 
@@ -40,8 +41,6 @@ class _Validator(Struct, frozen=True):
 
 
 def _is_time_zone(value: object) -> bool:
-    from zoneinfo import ZoneInfo  # noqa: PLC0415  # needed only if a time zone is configured
-
     try:
         return value == "UTC" or (isinstance(value, str) and bool(ZoneInfo(value)))
     except KeyError, ValueError, OSError:

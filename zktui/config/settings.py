@@ -1,18 +1,18 @@
 """The settings of one zktui process, which are frozen once the flags, environment and file have been read."""
 
+from __future__ import annotations  # Otherwise the types of fields would load their lazy imports.
+
 import os
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from zktui.util.errors import UsageError
-
-if TYPE_CHECKING:
-    from zktui.core.interfaces import ClusterContext
-    from zktui.core.kube.overrides import OverrideRule
+lazy from zktui.core.interfaces import ClusterContext
+lazy from zktui.core.kube.overrides import OverrideRule
 
 APP_NAME = "zktui"
 EVERY_CONTEXT = "*"

@@ -1,20 +1,15 @@
 """Turns the steps of a maintenance run into marker lines for the logs."""
 
 from collections.abc import Collection
-from typing import TYPE_CHECKING
 
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.logs.markers import RUN_PREFIX, make_marker
-
-if TYPE_CHECKING:
-    from zktui.maintenance.model.run import JournalEvent
+lazy from zktui.maintenance.model.run import JournalEvent, JournalKind
 
 
 def to_step_marker(run_id: str, step: JournalEvent, members: Collection[str]) -> LogLine:
     """Return the marker for a step of a run. It belongs to the step's pod if that is one of `members`."""
-    from zktui.maintenance.model.run import JournalKind  # noqa: PLC0415  # keeps the start of `zktui logs` fast
-
     if step.kind == JournalKind.FAILED:
         level = LogLevel.ERROR
     elif step.kind in (JournalKind.PAUSE, JournalKind.ABORT, JournalKind.OVERRIDE):

@@ -7,7 +7,6 @@ import asyncio
 import json
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.facts import Activity, Maintenance, RolloutLease
@@ -15,9 +14,9 @@ from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.session import Session
-
-if TYPE_CHECKING:
-    from zktui.maintenance.model.run import UnfinishedRun
+lazy from zktui.maintenance.model.run import RunStatus, UnfinishedRun
+lazy from zktui.maintenance.resume.document import get_owner, get_step_label, seems_active
+lazy from zktui.maintenance.state.lease import OperationKind, parse_holder, parse_operation_kind
 
 READ_TIMEOUT = 5.0
 """The time limit in seconds for the Leases, and then again for the runs that they name."""
@@ -84,16 +83,11 @@ def _describe_rollouts(view: ClusterView, leases: Leases, now: float) -> Mapping
 def _describe_rollout(lease: Lease | None, now: float) -> RolloutLease:
     if lease is None or lease.is_expired(now):
         return RolloutLease(is_readable=lease is not None)
-    from zktui.maintenance.state.lease import OperationKind, parse_holder, parse_operation_kind  # noqa: PLC0415
-
     is_rollout = parse_operation_kind(lease.holder) is OperationKind.ROLLOUT
     return RolloutLease(owner=parse_holder(lease.holder).identity if is_rollout else None)
 
 
 def summarize_run(run: UnfinishedRun, now: float) -> Maintenance:
-    from zktui.maintenance.model.run import RunStatus  # noqa: PLC0415
-    from zktui.maintenance.resume.document import get_owner, get_step_label, seems_active  # noqa: PLC0415
-
     is_paused = run.status is RunStatus.PAUSED
     current = next((node for node in run.nodes if not node.step.is_finished), None)
     state = None

@@ -7,7 +7,6 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.diagnose import Diagnosis
@@ -22,10 +21,8 @@ from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.session import Session
 from zktui.util.concurrency import spawn_task
 from zktui.util.structs import replace
-
-if TYPE_CHECKING:
-    from zktui.monitoring.inquiry import Inquiry
-    from zktui.monitoring.investigation_rounds import RoundRunner
+lazy from zktui.monitoring.inquiry import Inquiry, Symptom
+lazy from zktui.monitoring.investigation_rounds import RoundRunner
 
 Investigations = Mapping[EnsembleKey, Investigation]
 
@@ -159,12 +156,8 @@ def _may_need_test(problem: Problem) -> bool:
 
 
 def _create_inquiries() -> tuple[Inquiry, Inquiry]:
-    from zktui.monitoring.inquiry import Inquiry, Symptom  # noqa: PLC0415  # rarely needed
-
     return Inquiry(Symptom.LOOKING), Inquiry(Symptom.SLOW)
 
 
 def _create_runner(session: Session) -> RoundRunner:
-    from zktui.monitoring.investigation_rounds import RoundRunner  # noqa: PLC0415  # rarely needed
-
     return RoundRunner(session)

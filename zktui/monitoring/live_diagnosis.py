@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
-from typing import TYPE_CHECKING
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.diagnose import Diagnosis, diagnose_all
@@ -24,9 +23,7 @@ from zktui.readers.failures.evictions import EvictionReader
 from zktui.readers.health.monitor import HealthMonitor
 from zktui.session import Session
 from zktui.util.structs import replace
-
-if TYPE_CHECKING:
-    from zktui.monitoring.member_resources import ResourceMonitor
+lazy from zktui.monitoring.member_resources import ResourceMonitor
 
 
 class LiveDiagnosis:
@@ -67,8 +64,6 @@ class LiveDiagnosis:
     @property
     def resources(self) -> ResourceMonitor:
         """The monitor for a member's details, which drive it themselves."""
-        from zktui.monitoring.member_resources import ResourceMonitor  # noqa: PLC0415  # loaded on first use
-
         if self._resources is None:
             self._resources = ResourceMonitor(self._session)
         return self._resources

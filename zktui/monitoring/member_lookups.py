@@ -1,7 +1,5 @@
 """Looks up the members that fail, in all of a session's ensembles."""
 
-from typing import TYPE_CHECKING
-
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.facts import Facts, Lookup
 from zktui.core.diagnosis.suspects import MAX_SUSPECTS, Suspect, find_suspects
@@ -9,9 +7,7 @@ from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.session import Session
 from zktui.util.structs import replace
-
-if TYPE_CHECKING:
-    from zktui.readers.failures.lookups import LookupMonitor
+lazy from zktui.readers.failures.lookups import LookupMonitor, LookupReader
 
 MAX_WATCHED = 2 * MAX_SUSPECTS
 """The most members whose lookups are repeated, however many ensembles fail."""
@@ -45,8 +41,6 @@ class MemberLookups:
 
     def _load_monitor(self) -> LookupMonitor:
         if self._monitor is None:
-            from zktui.readers.failures.lookups import LookupMonitor, LookupReader  # noqa: PLC0415  # rarely needed
-
             session = self._session
             self._monitor = LookupMonitor(LookupReader(session.logs, session.clock, session.objects), session.clock)
         return self._monitor

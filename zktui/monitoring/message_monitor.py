@@ -1,11 +1,13 @@
 """Watches the members' logs for the messages that keep coming, for the UI and --plain."""
 
+from __future__ import annotations  # Otherwise the types of fields would load their lazy imports.
+
 import asyncio
 import math
 from collections.abc import AsyncGenerator, Coroutine, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple, cast
+from typing import NamedTuple, cast
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.health.history import ClientFault, RecurringError
@@ -17,9 +19,7 @@ from zktui.incident.message_sample import WINDOW_SECONDS, MessageSample
 from zktui.monitoring.member_lookups import MAX_WATCHED
 from zktui.session import Session
 from zktui.util.concurrency import spawn_task
-
-if TYPE_CHECKING:
-    from zktui.incident.recurring import LogEvents, RecurringMessages
+lazy from zktui.incident.recurring import LogEvents, RecurringMessages
 
 ASSESSMENT_INTERVAL = 5.0
 SETTLE_SECONDS = 15.0
@@ -108,8 +108,6 @@ class MessageMonitor:
             tracked.due = clock.now() + ASSESSMENT_INTERVAL
 
     async def _assess(self, tracked: _Tracked, samples: Sequence[LogEvents]) -> None:
-        from zktui.incident.recurring import RecurringMessages  # noqa: PLC0415  # a healthy log does not need it
-
         clock = self._session.clock
         now = clock.timestamp()
         tracked.judge = tracked.judge or RecurringMessages(self._session.cluster)

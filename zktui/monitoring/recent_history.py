@@ -3,10 +3,11 @@
 The code that scans logs is loaded only when a log is read, which a healthy ensemble under an old leader never needs.
 """
 
+from __future__ import annotations  # Otherwise the types of fields would load their lazy imports.
+
 import asyncio
 import math
 from collections.abc import Coroutine, Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
 
@@ -21,9 +22,8 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.session import Session
 from zktui.util.concurrency import spawn_task
-
-if TYPE_CHECKING:
-    from zktui.monitoring.role_logs import RoleLogs
+lazy from zktui.monitoring.message_monitor import MessageMonitor
+lazy from zktui.monitoring.role_logs import RoleLogs
 
 Histories = Mapping[EnsembleKey, RecentHistory]
 
@@ -71,8 +71,6 @@ async def _look_back(session: Session, view: EnsembleView, activity: Activity) -
 
 
 def _create_role_logs(session: Session) -> RoleLogs:
-    from zktui.monitoring.role_logs import RoleLogs  # noqa: PLC0415  # see the module's docstring
-
     return RoleLogs(session.logs, session.clock)
 
 
@@ -147,8 +145,6 @@ class HistoryMonitor:
     """Watches the elections of all ensembles. If an ensemble is displayed, only its logs are read."""
 
     def __init__(self, session: Session) -> None:
-        from zktui.monitoring.message_monitor import MessageMonitor  # noqa: PLC0415  # `status` does not need it
-
         self._session = session
         self._messages = MessageMonitor(session)
         self._tracked: dict[EnsembleKey, _Tracked] = {}

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, cast
+from typing import Any, ClassVar, cast
 
 from rich.console import RenderableType
 from textual import events
@@ -47,10 +47,16 @@ from zktui.util.bounded_read import read_regular_file
 from zktui.util.debug_log import log_notification
 from zktui.util.errors import UsageError
 from zktui.util.short_names import ShortNames
-
-if TYPE_CHECKING:
-    from zktui.maintenance.engine.runner import Engine
-    from zktui.tui.maintenance.run_screen import RunScreen
+lazy from zktui.maintenance.engine.runner import Engine
+lazy from zktui.tui.maintenance.run_screen import RunScreen
+lazy from zktui.tui.maintenance.unfinished import UnfinishedScreen
+lazy from zktui.tui.operations.operation_screen import OperationScreen
+lazy from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice, build_operation_question
+lazy from zktui.tui.screens.contexts import ContextsScreen, build_switch_settings, find_namespace_error
+lazy from zktui.tui.screens.fault_injection import FaultMenuScreen
+lazy from zktui.tui.screens.help import HelpScreen
+lazy from zktui.tui.screens.key_topics import GENERAL_TOPICS, describe_keys
+lazy from zktui.tui.widgets.question import QuestionScreen
 
 THEME_FILE = "theme"
 """A file in the state directory, with the chosen theme and, on a second line, the theme configured at the time."""
@@ -240,7 +246,7 @@ class ZktuiApp(SuspendableApp):
 
     async def run_action(
         self,
-        action: str | ActionParseResult,
+        action: "str | ActionParseResult",  # noqa: UP037  # Textual's alias is a string at run time
         default_namespace: DOMNode | None = None,
         namespaces: Mapping[str, DOMNode] | None = None,
     ) -> bool:
@@ -280,14 +286,10 @@ class ZktuiApp(SuspendableApp):
 
     def action_inject_fault(self) -> None:
         """Open the fault injection menu of a demo cluster."""
-        from zktui.tui.screens.fault_injection import FaultMenuScreen  # noqa: PLC0415  # see action_help
-
         if self._fault_injector is not None:
             self.push_screen(FaultMenuScreen(self._fault_injector))
 
     def action_contexts(self, asks_namespace: bool = False) -> None:
-        from zktui.tui.screens.contexts import ContextsScreen  # noqa: PLC0415  # see action_help
-
         if self._admit_switch():
             session = self.session
             screen = ContextsScreen(
@@ -296,8 +298,6 @@ class ZktuiApp(SuspendableApp):
             self.push_screen(screen, self._switch_to)
 
     async def _choose_namespace(self, namespace: str | None = None) -> None:
-        from zktui.tui.screens.contexts import build_switch_settings, find_namespace_error  # noqa: PLC0415
-
         if namespace is None:
             await self._run_on_main_screen("app.contexts(True)")
         elif error := find_namespace_error(namespace):
@@ -322,8 +322,6 @@ class ZktuiApp(SuspendableApp):
             self.exit()
 
     def on_run_screen_resume_requested(self, event: RunScreen.ResumeRequested) -> None:
-        from zktui.tui.maintenance.unfinished import UnfinishedScreen  # noqa: PLC0415  # see action_help
-
         event.screen.replace_with(UnfinishedScreen(self.session, (event.run,), event.run.run_id))
 
     def _catch_up_after_resume(self, _: object) -> None:
@@ -339,8 +337,6 @@ class ZktuiApp(SuspendableApp):
         self.screen.refresh()
 
     def action_help(self) -> None:
-        from zktui.tui.screens.help import HelpScreen  # noqa: PLC0415  # keeps the first paint fast
-
         hints = build_key_hints(self.screen.active_bindings.values(), every_key=True)
         self.push_screen(HelpScreen(hints, self.aliases))
 
@@ -372,8 +368,6 @@ class ZktuiApp(SuspendableApp):
             self.exit()
 
     def _confirm_quit_during_run(self, engine: Engine) -> None:
-        from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice  # noqa: PLC0415  # see action_help
-
         def on_chosen(choice: QuitChoice | None) -> None:
             if choice == "abort":
                 engine.send_command(RunCommand(CommandKind.ABORT))
@@ -386,9 +380,6 @@ class ZktuiApp(SuspendableApp):
         ask_whether_to_stop(self, dialog, on_chosen)
 
     def _confirm_quit_during_operation(self, run: OperationRun) -> None:
-        from zktui.tui.screens.confirm_quit import build_operation_question  # noqa: PLC0415  # see action_help
-        from zktui.tui.widgets.question import QuestionScreen  # noqa: PLC0415  # likewise
-
         async def quit_once_stopped() -> None:
             await self.operation_runner.stop()
             self._quit_unless_busy()
@@ -403,8 +394,6 @@ class ZktuiApp(SuspendableApp):
         ask_whether_to_stop(self, dialog, on_answered)
 
     def _notify_operation_ended(self, run: OperationRun) -> None:
-        from zktui.tui.operations.operation_screen import OperationScreen  # noqa: PLC0415  # see action_help
-
         self.diagnosis.run_scanner.request_scan()  # A rollout that was stopped is now paused.
         # The operation's own screen already shows the result.
         if run.result is not None and self.is_running and not isinstance(self.screen, OperationScreen):
@@ -443,8 +432,6 @@ class ZktuiApp(SuspendableApp):
 
     def _build_key_commands(self, screen: Screen[object]) -> dict[str, Command]:
         """Build a palette command for each of the screen's key bindings, by its description, in the help's order."""
-        from zktui.tui.screens.key_topics import GENERAL_TOPICS, describe_keys  # noqa: PLC0415  # see action_help
-
         commands: dict[str, Command] = {}
         for hint, topic, phrase in describe_keys(build_key_hints(screen.active_bindings.values())):
             is_main = hint.owner is MainScreen

@@ -14,6 +14,7 @@ from collections.abc import Callable, Hashable, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
+lazy from importlib import metadata
 
 from zktui import __version__
 from zktui.util import terminal
@@ -142,8 +143,6 @@ def format_versions() -> str:
 
 
 def _format_library_version(name: str) -> str:
-    from importlib import metadata  # noqa: PLC0415  # only a crash needs it
-
     try:
         return f"{name} {metadata.version(name)}"
     except metadata.PackageNotFoundError:

@@ -3,6 +3,7 @@
 import gc
 import sys
 from contextlib import suppress
+lazy import ctypes
 
 # The allocations between collections. At Python's default of 700, imports trigger a hundred that free nothing.
 STARTUP_THRESHOLD = 300_000
@@ -42,6 +43,4 @@ def use_single_malloc_arena() -> None:
     """
     if sys.platform == "linux":
         with suppress(ImportError, OSError, AttributeError):  # another C library, or a Python without ctypes
-            import ctypes  # noqa: PLC0415  # short commands do not need it
-
             ctypes.CDLL(None).mallopt(_M_ARENA_MAX, 1)

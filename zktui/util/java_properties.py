@@ -2,6 +2,8 @@
 
 import re
 
+lazy from javaproperties.reading import loads
+
 from zktui.util.partial_import import preload_submodules
 
 _INVALID_ESCAPE_PATTERN = re.compile(r"(?P<backslash>\\\\)|\\(?=u(?![0-9a-fA-F]{4}))")
@@ -10,8 +12,6 @@ _INVALID_ESCAPE_PATTERN = re.compile(r"(?P<backslash>\\\\)|\\(?=u(?![0-9a-fA-F]{
 def parse_properties(text: str) -> dict[str, str]:
     """Return the settings as ZooKeeper reads them: the last value of a key wins, and values are trimmed."""
     preload_submodules("javaproperties", ["reading"])  # The whole package also imports urllib.request and XML parsers.
-    from javaproperties.reading import loads  # noqa: PLC0415  # most znode commands read no zoo.cfg
-
     # Java refuses a file with an invalid \u escape. Its other settings are still worth reporting on.
     loadable = _INVALID_ESCAPE_PATTERN.sub(r"\g<backslash>", text)
     settings = loads(loadable)

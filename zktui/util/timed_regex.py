@@ -5,6 +5,8 @@ Some expressions need time that doubles with each character of the text, and Pyt
 
 from typing import Protocol, cast
 
+lazy import regex
+
 from zktui.util.errors import UsageError
 
 
@@ -25,8 +27,6 @@ def compile_regex[Text: (str, bytes)](
 
     With `full_case`, ignoring case also equates one character with several, such as ß with SS.
     """
-    import regex  # noqa: PLC0415  # most commands never search
-
     flags = regex.MULTILINE
     if ignore_case:
         flags |= regex.IGNORECASE

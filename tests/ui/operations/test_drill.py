@@ -229,7 +229,7 @@ async def test_palette_offers_to_finish_drill_without_ensemble(
 ) -> None:
     drills = FakeDrillService()
     drills.unfinished = (make_recovery(tmp_path),)
-    monkeypatch.setattr("zktui.operations.drills.storage_recovery.list_unfinished_drills", lambda *_: drills.unfinished)
+    monkeypatch.setattr("zktui.tui.screens.main.list_unfinished_drills", lambda *_: drills.unfinished)
     session = dataclasses.replace(session, make_drills=lambda: cast(DrillService, drills))
     title = "Drill: finish the interrupted storage drill on default/zk"
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:

@@ -3,8 +3,7 @@
 import pytest
 
 from zktui import __version__
-from zktui.cli import bootstrap
-from zktui.cli.handlers import logs
+from zktui.cli.commands import logs
 from zktui.cli.main import main
 
 
@@ -63,7 +62,7 @@ def test_help_and_version_are_commands_only_in_the_place_of_one(capsys, command,
 def test_logs_takes_members_as_kubectl_does(monkeypatch):
     requests = []
     monkeypatch.setattr(logs, "run_logs", lambda session, request: requests.append(request))
-    monkeypatch.setattr(bootstrap, "run_with_session", lambda settings, command, poll: command(None))
+    monkeypatch.setattr(logs, "run_with_session", lambda settings, command, poll: command(None))
 
     main(["logs", "-f", "zk-0", "pod/zk-1", "--member", "2"])
 

@@ -150,3 +150,9 @@ def test_help_lists_every_command_module_once_with_maintain_first():
     modules = [module.name.replace("_", "-") for module in pkgutil.iter_modules(commands.__path__)]
     assert sorted(listed) == sorted(modules)
     assert listed[0] == "maintain"
+
+
+def test_help_has_no_colors():
+    result = run_python(LAUNCH_SCRIPT.format("zktui", "cli.main", "main"), "logs", "--help", FORCE_COLOR="1")
+    assert result.stdout.startswith("usage: zktui logs")
+    assert "\x1b" not in result.stdout

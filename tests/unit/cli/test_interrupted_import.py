@@ -35,6 +35,6 @@ def test_ctrl_c_during_datetime_import_does_not_crash_msgspec(tmp_path):
     assert run_interrupted(tmp_path, "datetime", "raise KeyboardInterrupt") == (130, "zktui: interrupted.\n")
 
 
-@pytest.mark.parametrize("module", ["zktui.cli.main", "zktui.cli.handlers.status"])
+@pytest.mark.parametrize("module", ["zktui.cli.main", "zktui.cli.bootstrap"])
 def test_ctrl_c_while_a_class_is_created_is_no_internal_error(tmp_path, module):
     assert run_interrupted(tmp_path, module, "class Owner: field = Descriptor()") == (130, "zktui: interrupted.\n")

@@ -1,13 +1,10 @@
 """`zktui abort`: end an unfinished run."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser
 from zktui.cli.commands import resume
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.config.settings import Settings
 
 HELP = "discard an unfinished run; its nodes stay cordoned"
 EXAMPLES = ("  # Discard the unfinished run, and list the nodes that are still cordoned", "--yes  # Do not prompt")

@@ -1,12 +1,11 @@
 """`zktui check`: check each member against the chapters of the tutorial."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, add_verbose_flag
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.check import run_check
+lazy from zktui.config.settings import Settings
 
 HELP = "check the ensemble's health and configuration (exit 1: failed, 3: unknown)"
 EXAMPLES = ("", "--verbose", "storage logging", "sanity --ensemble zk/zk")
@@ -31,9 +30,6 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import run_with_session
-    from zktui.cli.handlers.check import run_check
-
     return run_with_session(
         settings,
         lambda session: run_check(session, args.chapters, args.output, writes=args.writes, verbose=args.verbose),

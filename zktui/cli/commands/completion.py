@@ -1,14 +1,12 @@
 """`zktui completion`: print a shell completion script."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser
 from zktui.util import terminal
 from zktui.util.errors import EXIT_OK
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.completion import build_script
+lazy from zktui.config.settings import Settings
 
 HELP = "print a shell completion script"
 MORE = "The script completes commands, flags, contexts and namespaces."
@@ -24,7 +22,5 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  # implements Command
-    from zktui.cli.completion import build_script
-
     terminal.write_stdout(build_script(args.shell))
     return EXIT_OK

@@ -1,14 +1,13 @@
 """`zktui demo`: run a demo cluster on this machine."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import PLAIN_HELP, Parser, parse_non_negative_int, parse_positive_int
 from zktui.util import terminal
 from zktui.util.errors import UsageError
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli import bootstrap
+lazy from zktui.config.settings import Settings
+lazy from zktui.demo.requirements import find_platform_error
 
 HELP = "start a demo cluster on this machine, with real ZooKeeper servers"
 EXAMPLES = (
@@ -67,9 +66,6 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli import bootstrap
-    from zktui.demo.requirements import find_platform_error
-
     if platform_error := find_platform_error():
         raise UsageError(platform_error)
     if args.lessons:

@@ -1,15 +1,16 @@
 """`zktui deploy`: create or change an ensemble."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, add_global_flags
 from zktui.cli.commands.rollout import add_change_flags, build_change_options
 from zktui.util.errors import UsageError
-
-if TYPE_CHECKING:
-    from zktui.cli.handlers.deploy import DeployRequest
-    from zktui.config.settings import Settings
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.deploy import DeployRequest, run_deploy
+lazy from zktui.config.settings import Settings
+lazy from zktui.core.kube.quantity import parse_quantity
+lazy from zktui.core.zookeeper.jvm_heap import parse_heap_size
+lazy from zktui.operations.rollout.manifest import DEFAULT_NAME, DeploySpec, find_spec_error
 
 HELP = "create or update an ensemble"
 MORE = "Shows a diff, applies it after confirmation, and waits for quorum."
@@ -49,20 +50,12 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import run_with_session
-    from zktui.cli.handlers.deploy import run_deploy
-
     request = build_request(args)
     return run_with_session(settings, lambda session: run_deploy(session, request), poll=False)
 
 
 def build_request(args: argparse.Namespace) -> DeployRequest:
     """Build the request from the flags. Raises UsageError if they describe an invalid deployment."""
-    from zktui.cli.handlers.deploy import DeployRequest
-    from zktui.core.kube.quantity import parse_quantity
-    from zktui.core.zookeeper.jvm_heap import parse_heap_size
-    from zktui.operations.rollout.manifest import DEFAULT_NAME, DeploySpec, find_spec_error
-
     for flag in ("size", "cpu", "memory"):
         value = getattr(args, flag)
         if not value:

@@ -1,13 +1,12 @@
 """`zktui drill`: cause one failure on purpose, and follow the recovery."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import YES_HELP, Parser, add_command, add_global_flags, add_output_flag
 from zktui.cli.commands.rollout import add_acknowledge_flag
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.drill import ProcessDrillRequest, StorageDrillRequest, run_process_drill, run_storage_drill
+lazy from zktui.config.settings import Settings
 
 HELP = "inject a failure and verify the recovery"
 EXAMPLES = (
@@ -47,17 +46,11 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import run_with_session
-
     if args.drill == "process":
-        from zktui.cli.handlers.drill import ProcessDrillRequest, run_process_drill
-
         process_request = ProcessDrillRequest(
             member=args.member, yes=args.yes, output=args.output, acknowledged=frozenset(args.acknowledged)
         )
         return run_with_session(settings, lambda session: run_process_drill(session, process_request))
-    from zktui.cli.handlers.drill import StorageDrillRequest, run_storage_drill
-
     storage_request = StorageDrillRequest(
         orphan=args.cascade == "orphan",
         accept_outage=args.accept_outage,

@@ -1,12 +1,11 @@
 """`zktui incident`: explain what happened to an ensemble, and why."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, add_verbose_flag, parse_non_negative_int
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.incident import IncidentRequest, run_incident
+lazy from zktui.config.settings import Settings
 
 HELP = "show an incident timeline from logs, Events and maintenance runs"
 MORE = "Lists leader changes, member failures and what preceded them, with the supporting log lines."
@@ -29,9 +28,6 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import run_with_session
-    from zktui.cli.handlers.incident import IncidentRequest, run_incident
-
     request = IncidentRequest(
         since=args.since, lines=args.lines, utc=args.utc, verbose=args.verbose, output=args.output
     )

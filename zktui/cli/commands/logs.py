@@ -2,12 +2,12 @@
 
 import argparse
 import re
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, parse_non_negative_int
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.logs import LogsRequest, run_logs
+lazy from zktui.config.settings import Settings
+lazy from zktui.core.logs.parser import LogLevel
 
 HELP = "print the members' logs, merged by time"
 MORE = "Stack traces stay with their message. Lines caused by health checks are hidden by default."
@@ -55,10 +55,6 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import run_with_session
-    from zktui.cli.handlers.logs import LogsRequest, run_logs
-    from zktui.core.logs.parser import LogLevel
-
     request = LogsRequest(
         follow=args.follow,
         since=args.since,

@@ -1,7 +1,7 @@
 """`zktui maintain`: drain nodes, one member at a time."""
 
 import argparse
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from zktui.cli.arguments import (
     YES_HELP,
@@ -18,11 +18,18 @@ from zktui.cli.arguments import (
     parse_until,
 )
 from zktui.util.errors import UsageError
-
-if TYPE_CHECKING:
-    from zktui.cli.handlers.maintain import MaintainRequest
-    from zktui.config.settings import Settings
-    from zktui.maintenance.model.options import Options, OptionSpec
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.maintain import MaintainRequest, run_maintain
+lazy from zktui.config.settings import Settings
+lazy from zktui.core.kube.labels import parse_selector
+lazy from zktui.maintenance.model.options import (
+    ELECTIONS_CODE,
+    NO_LANDING_CODE,
+    OPTION_SPECS,
+    OptionKind,
+    Options,
+    OptionSpec,
+)
 
 HELP = "drain nodes one at a time without losing quorum"
 MORE = "A member is evicted only when the pre-eviction checks pass, and must rejoin before the next eviction."
@@ -36,8 +43,6 @@ HOLD_FIELDS = ("hold", "exec", "until", "hold_timeout", "no_wait_for")
 
 
 def add_flags(parser: Parser) -> None:
-    from zktui.maintenance.model.options import OPTION_SPECS
-
     add_global_flags(parser)
     parser.add_argument(
         "nodes", nargs="*", type=parse_node_name, metavar="NODE", help="nodes to drain; zktui chooses the order"
@@ -90,8 +95,6 @@ def add_flags(parser: Parser) -> None:
 
 
 def add_option(group: argparse._ActionsContainer, option: OptionSpec) -> None:  # pyright: ignore[reportPrivateUsage]
-    from zktui.maintenance.model.options import OptionKind, Options
-
     if option.kind is OptionKind.SWITCH:
         action = "store_false" if option.is_on_by_default else "store_true"
         group.add_argument(option.flag, dest=option.field, action=action, help=option.help)
@@ -120,17 +123,11 @@ def add_option(group: argparse._ActionsContainer, option: OptionSpec) -> None:  
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import run_with_session
-    from zktui.cli.handlers.maintain import run_maintain
-
     request = build_request(args)
     return run_with_session(settings, lambda session: run_maintain(session, request))
 
 
 def build_request(args: argparse.Namespace) -> MaintainRequest:
-    from zktui.cli.handlers.maintain import MaintainRequest
-    from zktui.core.kube.labels import parse_selector
-
     if not (args.nodes or args.selector or args.ensemble_nodes):
         raise UsageError("No nodes specified.", "Pass node names, --selector or --ensemble-nodes.")
     if args.disable_eviction:
@@ -161,8 +158,6 @@ def build_request(args: argparse.Namespace) -> MaintainRequest:
 
 def _build_options(args: argparse.Namespace) -> Options:
     """Build the options from the flags, except for `hold`, whose default the handler chooses."""
-    from zktui.maintenance.model.options import ELECTIONS_CODE, NO_LANDING_CODE, OPTION_SPECS, OptionKind, Options
-
     fields: dict[str, Any] = {
         option.field: getattr(args, option.field) for option in OPTION_SPECS if option.kind is not OptionKind.HOLD
     }

@@ -1,14 +1,12 @@
 """`zktui man`: print the manual page."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser
 from zktui.util import terminal
 from zktui.util.errors import EXIT_OK
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.man import build_man_page
+lazy from zktui.config.settings import Settings
 
 HELP = "print the manual page"
 MORE = "Save it to a file, and read it with: man -l zktui.1"
@@ -20,7 +18,5 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  # implements Command
-    from zktui.cli.man import build_man_page
-
     terminal.write_stdout(build_man_page())
     return EXIT_OK

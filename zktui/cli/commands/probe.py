@@ -1,12 +1,11 @@
 """`zktui probe`: measure the interruptions that clients see."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, parse_duration
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.probe import ProbeRequest, run_probe
+lazy from zktui.config.settings import Settings
 
 HELP = "measure client interruptions, using one session per member"
 MORE = "Exits with 3 if any operation failed, or if none completed."
@@ -31,8 +30,5 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import run_with_session
-    from zktui.cli.handlers.probe import ProbeRequest, run_probe
-
     request = ProbeRequest(seconds=args.seconds, writes=args.writes, output=args.output)
     return run_with_session(settings, lambda session: run_probe(session, request), poll=False)

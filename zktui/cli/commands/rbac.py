@@ -1,14 +1,12 @@
 """`zktui rbac`: print the roles of manifests/rbac.yaml, selected by the user's task."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser
 from zktui.util import terminal
 from zktui.util.errors import EXIT_OK
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.config.settings import Settings
+lazy from zktui.operations.rollout import manifest
 
 HELP = "print the RBAC roles that zktui needs"
 EXAMPLES = (
@@ -42,8 +40,6 @@ def run(args: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  #
 
 def read_manifest(role: str | None = None) -> str:
     """Return the YAML of one role with its comments, or the whole file if `role` is None."""
-    from zktui.operations.rollout import manifest
-
     text = manifest.read_manifest("rbac.yaml")
     if role is None:
         return text

@@ -3,14 +3,13 @@
 import argparse
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, parse_positive_int
 from zktui.util import terminal
 from zktui.util.errors import EXIT_OK
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.config.settings import Settings
+lazy from zktui.util.bounded_read import read_regular_file
+lazy from zktui.util.crash_report import format_versions
 
 HELP = "print versions and recent crashes for a bug report"
 MORE = "Prints the error type and stack of each crash. Error messages are omitted, because they may contain your data."
@@ -24,9 +23,6 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.util.bounded_read import read_regular_file
-    from zktui.util.crash_report import format_versions
-
     files = sorted(settings.state_dir.glob("fault-*.txt"))[-args.last :]
     terminal.write_stdout(format_versions() + ("" if files else "\nNo crashes recorded.\n"))
     for file in files:

@@ -2,13 +2,16 @@
 
 import argparse
 import math
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import YES_HELP, Parser, add_global_flags, add_output_flag, parse_duration
 from zktui.cli.commands.maintain import add_option
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.restart import run_restart
+lazy from zktui.cli.handlers.rollout_common import ChangeOptions
+lazy from zktui.config.settings import Settings
+lazy from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
+lazy from zktui.maintenance.model.plan import OUTAGE_CODE
+lazy from zktui.operations.restart.model import RestartRequest
 
 HELP = "restart one member without losing quorum"
 MORE = "The pod is evicted when the pre-eviction checks pass. No node is cordoned."
@@ -20,8 +23,6 @@ EXAMPLES = (
 
 
 def add_flags(parser: Parser) -> None:
-    from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
-
     add_global_flags(parser)
     parser.add_argument("member", metavar="MEMBER", help='name of the member\'s pod, or "leader"')
     parser.add_argument(
@@ -43,12 +44,6 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import run_with_session
-    from zktui.cli.handlers.restart import run_restart
-    from zktui.cli.handlers.rollout_common import ChangeOptions
-    from zktui.maintenance.model.plan import OUTAGE_CODE
-    from zktui.operations.restart.model import RestartRequest
-
     acknowledged = frozenset(args.acknowledged)
     if args.accept_outage:
         acknowledged |= {OUTAGE_CODE}

@@ -1,7 +1,6 @@
 """`zktui resume`: continue an unfinished run."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import (
     Parser,
@@ -18,9 +17,10 @@ from zktui.cli.arguments import (
 from zktui.cli.commands.maintain import add_option
 from zktui.cli.commands.rollout import add_acknowledge_flag
 from zktui.util.errors import UsageError
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.resume import ResumeRequest, run_resume
+lazy from zktui.config.settings import Settings
+lazy from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD, OptionChanges
 
 HELP = "resume an unfinished run"
 EXAMPLES = (
@@ -39,8 +39,6 @@ SHARED_FIELDS = (
 
 
 def add_flags(parser: Parser) -> None:
-    from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
-
     add_takeover_flags(parser, hold_help="override the run's --hold")
     exec_help = "command to run for each drained node (default: the original command, if stored on this machine)"
     parser.add_argument("--exec", type=parse_exec, metavar="COMMAND", help=exec_help)
@@ -89,10 +87,6 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
 
 def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool) -> int:
     """Resume an unfinished run or, with `abort`, end it."""
-    from zktui.cli.bootstrap import run_with_session
-    from zktui.cli.handlers.resume import ResumeRequest, run_resume
-    from zktui.maintenance.model.options import OptionChanges
-
     if args.run and args.take_over not in ("", args.run):
         raise UsageError("RUN and --take-over refer to different runs.", "Specify only one.")
 

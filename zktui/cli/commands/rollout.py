@@ -1,7 +1,6 @@
 """`zktui rollout`: update an ensemble's pods. Also defines the flags of every command that replaces pods."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import (
     YES_HELP,
@@ -14,11 +13,13 @@ from zktui.cli.arguments import (
     parse_non_negative_int,
 )
 from zktui.util.errors import UsageError
-
-if TYPE_CHECKING:
-    from zktui.cli.handlers.rollout import RolloutRequest
-    from zktui.cli.handlers.rollout_common import ChangeOptions
-    from zktui.config.settings import Settings
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.rollout import RolloutRequest, run_rollout
+lazy from zktui.cli.handlers.rollout_common import ChangeOptions
+lazy from zktui.config.settings import Settings
+lazy from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
+lazy from zktui.operations.rollout.preconditions import Waivers
+lazy from zktui.operations.rollout.resources import InvalidQuantityError, ResourceRequirements, parse_resources
 
 HELP = "manage rolling updates without losing quorum"
 EXAMPLES = (
@@ -75,9 +76,6 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
 
 def run_verb(args: argparse.Namespace, settings: Settings, verb: str) -> int:
     """Run a verb of `zktui rollout`, or `set-resources`."""
-    from zktui.cli.bootstrap import run_with_session
-    from zktui.cli.handlers.rollout import run_rollout
-
     request = build_request(args, verb)
     return run_with_session(settings, lambda session: run_rollout(session, request), poll=False)
 
@@ -93,8 +91,6 @@ def add_name_argument(parser: Parser) -> None:
 
 
 def add_change_flags(parser: Parser) -> None:
-    from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
-
     parser.add_argument("-y", "--yes", action="store_true", help=YES_HELP)
     parser.add_argument(
         "--override",
@@ -123,8 +119,6 @@ def add_change_flags(parser: Parser) -> None:
 
 
 def add_acknowledge_flag(parser: Parser) -> None:
-    from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
-
     option = OPTION_SPECS_BY_FIELD["acknowledged"]
     parser.add_argument(
         option.flag, dest=option.field, action="append", default=[], metavar=option.metavar, help=option.help
@@ -133,9 +127,6 @@ def add_acknowledge_flag(parser: Parser) -> None:
 
 def build_request(args: argparse.Namespace, verb: str) -> RolloutRequest:
     """Build the request from the flags. Raises UsageError for an invalid resource quantity."""
-    from zktui.cli.handlers.rollout import RolloutRequest
-    from zktui.operations.rollout.resources import InvalidQuantityError, ResourceRequirements, parse_resources
-
     flags = vars(args)
     try:
         resources = ResourceRequirements(
@@ -154,9 +145,6 @@ def build_request(args: argparse.Namespace, verb: str) -> RolloutRequest:
 
 
 def build_change_options(args: argparse.Namespace) -> ChangeOptions:
-    from zktui.cli.handlers.rollout_common import ChangeOptions
-    from zktui.operations.rollout.preconditions import Waivers
-
     flags = vars(args)
     return ChangeOptions(
         yes=flags.get("yes", False),

@@ -1,12 +1,10 @@
 """`zktui runs`: list past runs and show their reports. It needs no cluster."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, add_output_flag, add_verbose_flag
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.handlers.runs import RunsRequest, show_runs
+lazy from zktui.config.settings import Settings
 
 HELP = "list past maintenance runs, or show a run's report"
 EXAMPLES = ("  # List the runs recorded on this machine", "last -o json  # Print the latest report as JSON")
@@ -19,6 +17,4 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.handlers.runs import RunsRequest, show_runs
-
     return show_runs(settings.state_dir, RunsRequest(args.run, args.output, args.verbose))

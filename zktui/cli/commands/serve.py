@@ -1,13 +1,13 @@
 """`zktui serve`: serve the UI to a web browser."""
 
 import argparse
-from typing import TYPE_CHECKING
+lazy from dataclasses import replace
+lazy from importlib.util import find_spec
 
 from zktui.cli.arguments import Parser, add_global_flags, parse_non_negative_int
 from zktui.util.errors import UsageError
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli import bootstrap, web
+lazy from zktui.config.settings import Settings
 
 HELP = "serve the UI to a browser, read-only by default"
 MORE = "Prints a link with a new access token at each start. Anyone with the link uses your cluster credentials."
@@ -31,9 +31,6 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from dataclasses import replace
-    from importlib.util import find_spec
-
     if find_spec("textual_serve") is None:
         raise UsageError(
             "zktui serve requires the `web` extra.", 'Install it from a checkout with: pip install ".[web]"'
@@ -42,8 +39,6 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
         raise UsageError(
             settings.read_only_reason, "The server was not started. Omit --allow-changes to serve read-only."
         )
-    from zktui.cli import bootstrap, web
-
     tls = web.build_tls_context(args.tls_cert, args.tls_key)
     with web.open_listener(args.host, args.port, secure=tls is not None) as listener:
         flags = replace(settings, read_only=not args.allow_changes).to_flags(bootstrap.resolve_context(settings))

@@ -1,13 +1,10 @@
 """`zktui set-resources`: change the members' CPU and memory."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, add_global_flags
 from zktui.cli.commands.rollout import add_change_flags, add_name_argument, run_verb
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.config.settings import Settings
 
 HELP = "update CPU and memory requests and limits, one member at a time"
 EXAMPLES = ("--requests cpu=500m,memory=1Gi --limits memory=1Gi",)

@@ -1,12 +1,11 @@
 """`zktui status`: show the current status of every ensemble."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, add_global_flags, add_output_flag
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.status import run_status
+lazy from zktui.config.settings import Settings
 
 HELP = "show each ensemble's quorum, members, PDBs and problems"
 MORE = (
@@ -24,7 +23,4 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import run_with_session
-    from zktui.cli.handlers.status import run_status
-
     return run_with_session(settings, lambda session: run_status(session, args.output, explain=args.explain))

@@ -1,12 +1,11 @@
 """`zktui where`: list unfinished runs, and the commands that finish them."""
 
 import argparse
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import Parser, add_global_flags, add_output_flag
-
-if TYPE_CHECKING:
-    from zktui.config.settings import Settings
+lazy from zktui.cli.bootstrap import run_with_session
+lazy from zktui.cli.handlers.where import run_where
+lazy from zktui.config.settings import Settings
 
 HELP = "list unfinished runs and cordoned nodes (exit code 3 if any)"
 EXAMPLES = ("", "-o json")
@@ -18,7 +17,4 @@ def add_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import run_with_session
-    from zktui.cli.handlers.where import run_where
-
     return run_with_session(settings, lambda session: run_where(session, args.output))

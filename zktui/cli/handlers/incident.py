@@ -6,7 +6,7 @@ import shutil
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from msgspec import Struct
 
@@ -32,9 +32,7 @@ from zktui.session import Session
 from zktui.util.document import Document, Section, Styled, TextStyle
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK, UsageError
 from zktui.util.text import format_count, sanitize
-
-if TYPE_CHECKING:
-    from zktui.maintenance.model.run import JsonValue
+lazy from zktui.maintenance.model.run import JsonValue
 
 OutputFormat = Literal["text", "json"]
 

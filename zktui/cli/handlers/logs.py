@@ -1,11 +1,13 @@
 """`zktui logs`: print the members' logs, merged as in the log pane."""
 
+from __future__ import annotations  # Otherwise the types of fields would load their lazy imports.
+
 import asyncio
 import sys
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import aclosing, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from msgspec import Struct
 
@@ -32,9 +34,9 @@ from zktui.util import terminal
 from zktui.util.concurrency import report_handled_error
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_INTERRUPTED, EXIT_OK, UsageError, ZktuiError
 from zktui.util.text import join_names, sanitize
-
-if TYPE_CHECKING:
-    from zktui.maintenance.model.run import JournalEvent
+lazy from zktui.maintenance.model.run import JournalEvent
+lazy from zktui.maintenance.report.archive import select_past_run
+lazy from zktui.maintenance.report.log_markers import drop_other_pods, load_markers
 
 POD_POLL_INTERVAL = 0.5
 """Seconds between checks for new or replaced pods."""
@@ -289,8 +291,6 @@ async def _resolve_time_range(session: Session, request: LogsRequest) -> _TimeRa
 
 
 def _build_run_markers(time_range: _TimeRange, view: EnsembleView) -> list[LogLine]:
-    from zktui.maintenance.report.log_markers import drop_other_pods  # noqa: PLC0415  # Only --run has steps.
-
     names = {member.pod.name for member in view.members}
     steps = drop_other_pods(time_range.steps, view.ensemble.namespace, names)
     return [to_step_marker(time_range.run_id, step, names) for step in steps]
@@ -298,10 +298,6 @@ def _build_run_markers(time_range: _TimeRange, view: EnsembleView) -> list[LogLi
 
 def _read_run_range(state_dir: Path, name: str) -> _TimeRange:
     """Return the time range and the steps of a run. Raises ZktuiError if it is unknown or unreadable."""
-    # Only --run reads journals.
-    from zktui.maintenance.report.archive import select_past_run  # noqa: PLC0415
-    from zktui.maintenance.report.log_markers import load_markers  # noqa: PLC0415
-
     run = select_past_run(state_dir, name)
     if run.report is None:
         raise ZktuiError(sanitize(f"Cannot read run {run.id}. {run.problem}"))

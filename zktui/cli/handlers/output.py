@@ -4,7 +4,6 @@ import math
 import sys
 import time
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -20,10 +19,7 @@ from zktui.core.kube.unstructured import dump_json
 from zktui.util import terminal
 from zktui.util.document import Styled, Text, TextStyle
 from zktui.util.text import format_duration, format_time, sanitize
-
-if TYPE_CHECKING:
-    from zktui.maintenance.model.run import JsonValue
-
+lazy from zktui.maintenance.model.run import JsonValue
 
 LONG_WAIT = 60.0
 """Seconds within which a pod has usually terminated, or a member has rejoined."""

@@ -1,7 +1,6 @@
 """Finds a command's target in the cluster. `resolve_target` has already made the flags agree on its namespace."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.advice import command_hints
@@ -13,9 +12,8 @@ from zktui.readers.other_namespaces import MAX_LISTED, find_other_ensembles
 from zktui.session import Session
 from zktui.util.errors import ConnectionFailedError, NoEnsembleError, NotPermittedError, UsageError, ZktuiError
 from zktui.util.text import join_names, sanitize, summarize_names
-
-if TYPE_CHECKING:
-    from zktui.maintenance.model.run import UnfinishedRun
+lazy from zktui.maintenance.model.run import UnfinishedRun
+lazy from zktui.maintenance.resume.from_journals import list_journaled_runs
 
 
 async def find_ensembles(session: Session) -> tuple[EnsembleView, ...]:
@@ -131,8 +129,6 @@ def filter_runs(session: Session, runs: Sequence[UnfinishedRun], run_id: str, ve
 
 def _find_runs_started_in_namespace(session: Session) -> set[str]:
     """Return the IDs of the runs that this machine started in the namespace of an explicit -n."""
-    from zktui.maintenance.resume.from_journals import list_journaled_runs  # noqa: PLC0415  # only runs need it
-
     settings = session.settings
     is_explicit = not settings.ensemble and settings.namespace != command_hints.get_connection_flags().namespace
     if not is_explicit or not settings.namespace:

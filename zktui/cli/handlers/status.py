@@ -4,7 +4,6 @@ import asyncio
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.select_ensemble import build_no_ensemble_error, describe_keepers
@@ -35,12 +34,10 @@ from zktui.util.errors import (
 )
 from zktui.util.structs import replace
 from zktui.util.text import join_names, sanitize
+lazy from zktui.cli.handlers.status_explain import DetectionReport, read_detection_report
+lazy from zktui.maintenance.model.run import JsonValue
 
-if TYPE_CHECKING:
-    from zktui.cli.handlers.status_explain import DetectionReport
-    from zktui.maintenance.model.run import JsonValue
-
-    JsonObject = dict[str, JsonValue]
+type JsonObject = dict[str, JsonValue]
 
 
 LEADER_TIMEOUT = 3.0
@@ -159,8 +156,6 @@ def _may_be_slow_tls(member: Member, ensemble: EnsembleView) -> bool:
 
 
 async def _read_explanation(session: Session) -> DetectionReport:
-    from zktui.cli.handlers.status_explain import read_detection_report  # noqa: PLC0415  # only for --explain
-
     return await read_detection_report(session)
 
 

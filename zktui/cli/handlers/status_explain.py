@@ -7,7 +7,7 @@ import asyncio
 import re
 import textwrap
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.discovery.detect import Detection, detect_server, non_detection_reason, runs_keeper
@@ -17,11 +17,9 @@ from zktui.core.zookeeper.quorum import resolve_voter_view
 from zktui.core.zookeeper.types import Member, ServerMode, VoterView
 from zktui.session import Session
 from zktui.util.text import format_path, join_names, sanitize
+lazy from zktui.maintenance.model.run import JsonValue
 
-if TYPE_CHECKING:
-    from zktui.maintenance.model.run import JsonValue
-
-    JsonObject = dict[str, JsonValue]
+type JsonObject = dict[str, JsonValue]
 
 WRAP_WIDTH = 80
 _ZOOKEEPER_HINT_PATTERN = re.compile(r"zoo-?keeper|\bzk|\b2181\b", re.IGNORECASE)

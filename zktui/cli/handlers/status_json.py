@@ -1,7 +1,6 @@
 """The JSON document of `zktui status`."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.diagnosis.diagnose import Diagnosis, add_note
@@ -16,11 +15,9 @@ from zktui.core.zookeeper.types import EnsembleConfig, Member
 from zktui.maintenance.model.read_errors import find_list_failure
 from zktui.session import Session
 from zktui.util.text import to_sentence
+lazy from zktui.maintenance.model.run import JsonValue
 
-if TYPE_CHECKING:
-    from zktui.maintenance.model.run import JsonValue
-
-    JsonObject = dict[str, JsonValue]
+type JsonObject = dict[str, JsonValue]
 
 _WARNING_CODES = (topology.SEPARATE_DATA, topology.CROWDED_NODE, topology.UNLISTED_MEMBER, VOTER_WITHOUT_POD)
 """The problems that `warnings` lists. Scripts may rely on it being empty for all others."""

@@ -5,6 +5,7 @@ import warnings
 from collections.abc import Sequence
 
 from msgspec import Struct
+lazy from cryptography import x509
 
 
 class Certificate(Struct, frozen=True):
@@ -27,8 +28,6 @@ def parse_certificate(body: str) -> Certificate:
 
 def decode_certificate(der: bytes) -> Certificate:
     """Raise ValueError if the certificate is malformed."""
-    from cryptography import x509  # noqa: PLC0415 - slow to import, and most ensembles have no certificates
-
     try:
         with warnings.catch_warnings(action="ignore"):  # A warning about an odd serial number would garble the screen.
             parsed = x509.load_der_x509_certificate(der)

@@ -1,12 +1,17 @@
 """The outcomes of a request: success, rejection, or no response."""
 
+from typing import Generic, TypeVar
+
 from msgspec import Struct
 
+T_co = TypeVar("T_co", covariant=True)
+"""Declared, because pyright infers that a type parameter of a Struct is invariant."""
 
-class Success[T](Struct, frozen=True):
+
+class Success(Struct, Generic[T_co], frozen=True):  # noqa: UP046
     """The request succeeded. `at` is the monotonic time just before it was sent."""
 
-    value: T
+    value: T_co
     at: float
     warnings: tuple[str, ...] = ()
 

@@ -4,7 +4,7 @@ import enum
 import re
 import socket
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 from zktui.core.interfaces.replies import Reply
 from zktui.core.kube.objects import Pod, PodKey
@@ -19,10 +19,8 @@ from zktui.core.zookeeper.types import (
     MemberStorage,
 )
 from zktui.core.zookeeper.write_check import SyncedZnode, WriteCheckResult
-
-if TYPE_CHECKING:
-    from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
-    from zktui.core.zookeeper.server_reply import ReplyWord, ServerReply
+lazy from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
+lazy from zktui.core.zookeeper.server_reply import ReplyWord, ServerReply
 
 REFUSED_MESSAGE = "connection refused"
 

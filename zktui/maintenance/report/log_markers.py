@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 
 from zktui.maintenance.model.run import JournalEvent, JournalKind
+lazy from zktui.maintenance.report.archive import salvage_events
 
 MARKER_KINDS = frozenset(
     {
@@ -37,7 +38,4 @@ def drop_other_pods(events: Sequence[JournalEvent], namespace: str, members: Col
 
 def load_markers(journals: Iterable[Path]) -> list[JournalEvent]:
     """Return the markers from the readable part of a run's journals. Never raises."""
-    # Imported late, to keep the report modules out of a live run.
-    from zktui.maintenance.report.archive import salvage_events  # noqa: PLC0415
-
     return select_markers(event for path in journals for event in salvage_events(path)[0])

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Hashable, Iterable, Mapping
+from typing import Generic, TypeVar
 
 from msgspec import Struct
 
@@ -41,8 +42,11 @@ from zktui.core.zookeeper.types import (
 )
 from zktui.util.structs import replace
 
+T_co = TypeVar("T_co", covariant=True)
+"""Declared, because pyright infers that a type parameter of a Struct is invariant."""
 
-class Observation[T](Struct, frozen=True):
+
+class Observation(Struct, Generic[T_co], frozen=True):  # noqa: UP046
     """The outcome of one read.
 
     A `value` of None means unknown, and `reason` explains why. If `absent` is set, the object is known not to exist.
@@ -50,7 +54,7 @@ class Observation[T](Struct, frozen=True):
 
     at: float = float("-inf")
     """When the read was requested, in monotonic seconds."""
-    value: T | None = None
+    value: T_co | None = None
     reason: str = "not read"
     absent: bool = False
     denied: bool = False

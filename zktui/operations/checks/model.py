@@ -5,12 +5,10 @@ Rules are pure functions of an `Inventory`, so that each can be tested alone.
 
 import enum
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-if TYPE_CHECKING:
-    from zktui.operations.checks.inventory.model import Inventory
+lazy from zktui.operations.checks.inventory.model import Inventory
 
 
 class Chapter(enum.IntEnum):

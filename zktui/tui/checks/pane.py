@@ -27,6 +27,7 @@ from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.status_line import StatusBar, StatusLine, StatusPart
 from zktui.tui.widgets.table import Grid
 from zktui.util.text import format_age
+lazy from zktui.tui.widgets.confirm import ConfirmScreen
 
 SIDE_BY_SIDE_MIN_WIDTH = 110
 """The width in columns from which the list and the details are side by side instead of stacked."""
@@ -255,8 +256,6 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         if Chapter.SANITY not in chapters or self._read_only:
             request()
             return
-        from zktui.tui.widgets.confirm import ConfirmScreen  # noqa: PLC0415  # keeps the first paint fast
-
         message = "Creates one ephemeral znode through each member, reads it through the others, then deletes it."
         dialog = ConfirmScreen("Run the write check?", [build_row("", [Span(message, Tone.STRONG)])], "run it")
         get_app(self).push_screen(dialog, lambda confirmed: request() if confirmed else None)

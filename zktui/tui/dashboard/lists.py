@@ -12,6 +12,8 @@ from zktui.tui.widgets.page import Page, PageRow, build_row, build_table_rows
 from zktui.tui.widgets.pane import Pane
 from zktui.util.document import TableColumn
 from zktui.util.text import format_time, join_names
+lazy from zktui.incident.collect import collect_evidence
+lazy from zktui.incident.model import LEAVE_KINDS, EventKind
 
 MAX_ROWS = 100
 PATH_COLUMNS = (
@@ -96,9 +98,6 @@ class EventsPane(ListPane):
         self.run_worker(self._load, name="elections", exclusive=True)
 
     async def _load(self) -> None:
-        from zktui.incident.collect import collect_evidence  # noqa: PLC0415  # slow to import
-        from zktui.incident.model import LEAVE_KINDS, EventKind  # noqa: PLC0415  # likewise
-
         now = self._session.clock.timestamp()
         ensemble = self._load_history.ensemble
         incident = await collect_evidence(self._session.incident_sources, ensemble, now - HISTORY_SECONDS, now)

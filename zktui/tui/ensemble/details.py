@@ -9,6 +9,7 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
+lazy import yaml
 
 from zktui.core.advice import command_hints
 from zktui.core.advice.crowding import SPREAD_ACTION
@@ -358,8 +359,6 @@ def _describe_failure(reply: Reply[object]) -> str:
 
 
 def _dump_yaml(document: Unstructured) -> str:
-    import yaml  # noqa: PLC0415  # takes 50 ms, and only the YAML view needs it
-
     return yaml.safe_dump(document, sort_keys=False, allow_unicode=True, width=1_000_000)
 
 

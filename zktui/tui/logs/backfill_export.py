@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 from textual.message import Message
 
@@ -21,12 +21,10 @@ from zktui.maintenance.report.log_markers import drop_other_pods, load_markers
 from zktui.tui.support.app_access import get_app
 from zktui.tui.widgets.pane import Pane
 from zktui.util.text import format_count, format_path
-
-if TYPE_CHECKING:
-    from zktui.core.cache.view import EnsembleView
-    from zktui.session import Session
-    from zktui.tui.logs.view import LogView
-    from zktui.tui.widgets.prompt import Prompt
+lazy from zktui.core.cache.view import EnsembleView
+lazy from zktui.session import Session
+lazy from zktui.tui.logs.view import LogView
+lazy from zktui.tui.widgets.prompt import Prompt
 
 RUN_LEAD_SECONDS = 5.0
 """How long before the start of a maintenance run its logs begin."""

@@ -32,6 +32,7 @@ from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.prompt import Prompt
 from zktui.util.errors import UsageError
 from zktui.util.text import format_count
+lazy from zktui.tui.logs.incident import IncidentScreen
 
 NO_UNRESPONSIVE_MEMBERS: Mapping[str, str] = {}
 _NO_ENSEMBLE_MESSAGE = "No ensemble selected."
@@ -374,7 +375,6 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
 
     def open_incident(self, show_pane: Callable[[], None]) -> None:
         """Open the timeline of the last hour. Choosing an event shows this pane, with the log lines of its time."""
-        from zktui.tui.logs.incident import IncidentScreen  # noqa: PLC0415  # keeps the first paint fast
 
         def on_chosen(target: str | None) -> None:
             if target is not None:

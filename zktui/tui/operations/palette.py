@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import TYPE_CHECKING
 
 from textual.app import App
 
@@ -13,9 +12,15 @@ from zktui.session import Session
 from zktui.tui.operations.operation import Operation, OperationRunner
 from zktui.tui.support.repaint import Painter
 from zktui.tui.widgets.command_palette import Command, ViewCommand
-
-if TYPE_CHECKING:
-    from zktui.operations.drills.service import DrillService
+lazy from zktui.operations.drills.service import DrillService
+lazy from zktui.operations.rollout.manifest import DeploySpec
+lazy from zktui.operations.rollout.resources import ResourceRequirements
+lazy from zktui.operations.rollout.update_plan import UpdateAction
+lazy from zktui.tui.operations.deploy import DeployFormScreen, DeployOperation
+lazy from zktui.tui.operations.drill import FinishDrillOperation, ProcessDrillOperation, StorageDrillOperation
+lazy from zktui.tui.operations.operation_screen import OperationScreen
+lazy from zktui.tui.operations.resources_form import ResourcesFormScreen
+lazy from zktui.tui.operations.rollout import ACTION_TITLES, HISTORY_TITLE, HistoryOperation, UpdateOperation
 
 PREVIEW_HINT = "Shows a preview first"
 
@@ -29,8 +34,6 @@ def iter_operation_commands(
     ensemble_view: EnsembleView | None,
 ) -> Iterator[Command]:
     """Yield the palette's commands. Each opens a preview screen, and nothing changes until the user confirms there."""
-    # Imported on first use, to keep the first paint fast.
-    from zktui.tui.operations.operation_screen import OperationScreen  # noqa: PLC0415
 
     def open_operation(operation: Operation | None) -> None:
         key = ensemble_view.key if ensemble_view is not None else None
@@ -56,9 +59,6 @@ def iter_operation_commands(
 def _build_deploy_command(
     app: App[object], session: Session, open_operation: Callable[[Operation | None], None]
 ) -> Command:
-    from zktui.operations.rollout.manifest import DeploySpec  # noqa: PLC0415  # as above
-    from zktui.tui.operations.deploy import DeployFormScreen, DeployOperation  # noqa: PLC0415  # as above
-
     def on_submitted(spec: DeploySpec | None) -> None:
         if spec is not None and session.rollouts is not None:
             open_operation(DeployOperation(session.rollouts, spec))
@@ -74,11 +74,6 @@ def _build_deploy_command(
 def _iter_rollout_commands(
     app: App[object], session: Session, view: EnsembleView, open_operation: Callable[[Operation | None], None]
 ) -> Iterator[Command]:
-    from zktui.operations.rollout.resources import ResourceRequirements  # noqa: PLC0415  # as above
-    from zktui.operations.rollout.update_plan import UpdateAction  # noqa: PLC0415  # as above
-    from zktui.tui.operations.resources_form import ResourcesFormScreen  # noqa: PLC0415  # as above
-    from zktui.tui.operations.rollout import ACTION_TITLES, HISTORY_TITLE, HistoryOperation, UpdateOperation  # noqa: PLC0415
-
     ensemble = view.ensemble
 
     def open_update(action: UpdateAction, resources: ResourceRequirements | None = None) -> None:
@@ -113,8 +108,6 @@ def _iter_finish_commands(
     drills: DrillService, open_operation: Callable[[Operation | None], None]
 ) -> Iterator[Command]:
     """Yield a command per interrupted drill. No ensemble is needed, because the drill may have to restore it."""
-    from zktui.tui.operations.drill import FinishDrillOperation  # noqa: PLC0415  # as above
-
     for drill in drills.list_unfinished():
         create_operation = partial(FinishDrillOperation, drills, drill)
         title = f"Drill: finish the interrupted storage drill on {drill.namespace}/{drill.name}"
@@ -129,8 +122,6 @@ def _iter_finish_commands(
 def _iter_drill_commands(
     drills: DrillService, view: EnsembleView, open_operation: Callable[[Operation | None], None]
 ) -> Iterator[Command]:
-    from zktui.tui.operations.drill import ProcessDrillOperation, StorageDrillOperation  # noqa: PLC0415  # as above
-
     ensemble = view.ensemble
 
     def build_command(title: str, create_operation: Callable[[], Operation], *args: str) -> Command:

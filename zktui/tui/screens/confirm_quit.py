@@ -22,6 +22,7 @@ from zktui.tui.widgets.page import build_row
 from zktui.tui.widgets.question import REFRESH_INTERVAL, Question
 from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
 from zktui.util.text import summarize_names
+lazy from zktui.tui.maintenance.panels.node_state import PHASES
 
 QuitChoice = Literal["detach", "unattended", "abort", "quit"]
 
@@ -125,8 +126,6 @@ def _format_choice(key: str, *description: Span | str) -> Content:
 
 
 def _describe_position(run: Run) -> str:
-    from zktui.tui.maintenance.panels.node_state import PHASES  # noqa: PLC0415  # keeps the first paint fast
-
     position = f"node {min(run.current + 1, len(run.nodes))} of {len(run.nodes)}"
     node = run.node
     if node is None:

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual import events
 from textual.app import ComposeResult
@@ -46,14 +46,24 @@ from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.command_palette import Command, ViewCommand
 from zktui.tui.widgets.footer import SECONDARY, KeyBar
 from zktui.tui.widgets.table import Grid
-
-if TYPE_CHECKING:
-    from zktui.maintenance.report.archive import PastRun
-    from zktui.tui.checks.pane import ChecksPane
-    from zktui.tui.logs.backfill_export import RunRequested
-    from zktui.tui.logs.pane import LogPane
-    from zktui.tui.tour.panel import LessonPanel
-    from zktui.tui.znodes.pane import ZnodePane
+lazy from zktui.maintenance.report.archive import PastRun
+lazy from zktui.operations.drills.storage_recovery import list_unfinished_drills
+lazy from zktui.tui.checks.pane import ChecksPane
+lazy from zktui.tui.dashboard.screen import DashboardScreen
+lazy from zktui.tui.ensemble.details import DetailsScreen
+lazy from zktui.tui.ensemble.picker import EnsemblesScreen
+lazy from zktui.tui.ensemble.problems import ProblemsScreen
+lazy from zktui.tui.ensemble.shell import open_shell
+lazy from zktui.tui.logs.backfill_export import RunRequested
+lazy from zktui.tui.logs.pane import LogPane
+lazy from zktui.tui.maintenance import open_wizard
+lazy from zktui.tui.maintenance.unfinished import UnfinishedScreen
+lazy from zktui.tui.operations.operation_screen import OperationScreen
+lazy from zktui.tui.operations.restart import RestartOperation
+lazy from zktui.tui.reports.screen import RunsScreen
+lazy from zktui.tui.tour import panel
+lazy from zktui.tui.tour.panel import LessonPanel
+lazy from zktui.tui.znodes.pane import ZnodePane
 
 MIN_SPLIT_SIZE = (100, 30)
 """The columns and lines needed to show all panes at once. A smaller terminal shows them as tabs."""
@@ -190,8 +200,6 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
         self._lessons: LessonPanel | None = None
         if session.settings.lessons and injector is not None:
-            from zktui.tui.tour import panel  # noqa: PLC0415  # only needed for lessons
-
             self._lessons = panel.LessonPanel(session, injector)
 
     def compose(self) -> ComposeResult:
@@ -250,20 +258,14 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     @cached_property
     def _log_pane(self) -> LogPane:
-        from zktui.tui.logs.pane import LogPane  # noqa: PLC0415  # lazy import
-
         return LogPane(self._session, id="logs", title_key="2", logs=self._session.log_tap)
 
     @cached_property
     def _znode_pane(self) -> ZnodePane:
-        from zktui.tui.znodes.pane import ZnodePane  # noqa: PLC0415  # lazy import
-
         return ZnodePane(self._session, id="znodes")
 
     @cached_property
     def _checks_pane(self) -> ChecksPane:
-        from zktui.tui.checks.pane import ChecksPane  # noqa: PLC0415  # lazy import
-
         return ChecksPane(self._session, id="checks")
 
     # -- ensemble selection
@@ -421,8 +423,6 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
     def _warn_of_unfinished_drills(self) -> None:
         """Warn once, at startup, of interrupted storage drills, which may be why a StatefulSet is missing."""
-        from zktui.operations.drills.storage_recovery import list_unfinished_drills  # noqa: PLC0415  # lazy import
-
         for drill in list_unfinished_drills(self._session.settings.state_dir, self._session.context):
             if not drill.is_running:
                 message = f"A storage drill of {drill.namespace}/{drill.name} was interrupted. Press : to finish it."
@@ -591,22 +591,15 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         ensemble = self.ensemble
         if ensemble is None:
             return
-        # Imported on first use to keep the first paint fast.
-        from zktui.tui.maintenance import open_wizard  # noqa: PLC0415
-
         open_wizard(get_app(self), self._session, ensemble.key, cursor_node=self.selected_node)
 
     def action_unfinished(self) -> None:
-        from zktui.tui.maintenance.unfinished import UnfinishedScreen  # noqa: PLC0415  # lazy import
-
         get_app(self).push_screen(UnfinishedScreen(self._session, self._run_scanner.runs))
 
     def action_other_run(self) -> None:
         self.action_unfinished()
 
     def action_runs(self, run_id: str = "") -> None:
-        from zktui.tui.reports.screen import RunsScreen  # noqa: PLC0415  # lazy import
-
         get_app(self).push_screen(RunsScreen(self._session, initial_run_id=run_id), self._show_run_logs)
 
     def on_run_requested(self, event: RunRequested) -> None:
@@ -620,8 +613,6 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self._log_pane.show_run(run.id, run.started_at, run.paths)
 
     def action_ensembles(self) -> None:
-        from zktui.tui.ensemble.picker import EnsemblesScreen  # noqa: PLC0415  # lazy import
-
         def on_chosen(key: EnsembleKey | None) -> None:
             if key is not None:
                 self.select_ensemble(key)
@@ -631,8 +622,6 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         )
 
     def action_problems(self) -> None:
-        from zktui.tui.ensemble.problems import ProblemsScreen  # noqa: PLC0415  # lazy import
-
         get_app(self).push_screen(ProblemsScreen(self._painter, self._selected_key, lambda: self._diagnosis.problems))
 
     def on_grid_row_chosen(self, event: Grid.RowChosen) -> None:
@@ -674,8 +663,6 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self._open_shell(pod)
 
     def _open_shell(self, pod: Pod) -> None:
-        from zktui.tui.ensemble.shell import open_shell  # noqa: PLC0415  # lazy import
-
         if self.ensemble is not None:
             open_shell(get_app(self), self._session, self.ensemble.ensemble, pod)
 
@@ -688,9 +675,6 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self._review_restart(pod)
 
     def _review_restart(self, pod: Pod) -> None:
-        from zktui.tui.operations.operation_screen import OperationScreen  # noqa: PLC0415  # lazy import
-        from zktui.tui.operations.restart import RestartOperation  # noqa: PLC0415  # likewise
-
         session = self._session
         view = self.ensemble
         if view is None or session.restarts is None:
@@ -708,8 +692,6 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             self._open_details(budget)
 
     def _open_details(self, subject: Pod | Node | DisruptionBudget, *, asks_cordon: bool = False) -> None:
-        from zktui.tui.ensemble.details import DetailsScreen  # noqa: PLC0415  # lazy import
-
         on_restart = partial(self._review_restart, subject) if isinstance(subject, Pod) and self._can_restart else None
         screen = DetailsScreen(
             self._session, self._painter, subject, self._diagnosis, asks_cordon=asks_cordon, on_restart=on_restart
@@ -717,8 +699,6 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         get_app(self).push_screen(screen)
 
     def action_dashboard(self) -> None:
-        from zktui.tui.dashboard.screen import DashboardScreen  # noqa: PLC0415  # loads plotext
-
         load = self._diagnosis.load
         if (history := load.get_history(self._selected_key)) is not None:
             get_app(self).push_screen(DashboardScreen(self._session, self._painter, load, history))

@@ -14,6 +14,8 @@ from zktui.tui.ensemble.health_bar import get_health_mark
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
+lazy from zktui.tui.maintenance.panels.safety import build_run_headline, build_safety_indicator
+lazy from zktui.tui.maintenance.panels.status_banner import SEVERITY_TONES
 
 MIN_TERMINAL_SIZE = Size(60, 20)
 """About half of a window that is split by tmux."""
@@ -77,9 +79,6 @@ class TooSmallScreen(ErrorBoundaryMixin, ModalScreen[None]):
 
 def _build_status_lines(session: Session) -> list[Content]:
     """Build a line for each ensemble, and one for the run in progress."""
-    from zktui.tui.maintenance.panels.safety import build_run_headline, build_safety_indicator  # noqa: PLC0415
-    from zktui.tui.maintenance.panels.status_banner import SEVERITY_TONES  # noqa: PLC0415  # lazy import
-
     view = session.store.rebuild_view()
     engine = session.engine
     run = engine.run if engine is not None and not engine.run.status.has_ended else None

@@ -33,6 +33,7 @@ from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.pane import Pane
 from zktui.util.bounded_read import read_regular_file
 from zktui.util.errors import ZktuiError
+lazy from zktui.tui.maintenance import open_wizard
 
 PROGRESS_FILE = "lesson"
 """The file in the state directory that stores the current lesson."""
@@ -193,8 +194,6 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         self.run_worker(partial(self._apply_action, step.action, current), name="apply action")
 
     def _open_reboot_wizard(self, ensemble: EnsembleView) -> None:
-        from zktui.tui.maintenance import open_wizard  # noqa: PLC0415  # keeps the first paint fast
-
         command = ExecCommand(self._injector.build_node_command("reboot-node"))
         options = Options(exec=command, until=Until.REBOOTED, hold=NO_HOLD)
         open_wizard(get_app(self), self._session, ensemble.key, options)

@@ -13,6 +13,7 @@ from textual.app import App
 from zktui.config.settings import is_served
 from zktui.tui.widgets.external_program import run_in_terminal
 from zktui.util.bounded_read import read_regular_file
+lazy from zktui.tui.widgets.builtin_editor import EditorScreen
 
 MAX_EDITED_BYTES = 64 << 20
 """Above the limit for a value, because the text may be decompressed or indented."""
@@ -58,8 +59,6 @@ async def edit_text(app: App[object], text: str, path: str) -> str:
     The znode's `path` is the title of the built-in editor. Another editor shows it in the name of its file.
     """
     if not get_editor_command():
-        from zktui.tui.widgets.builtin_editor import EditorScreen  # noqa: PLC0415  # rarely needed
-
         return await app.push_screen_wait(EditorScreen(text, path))
 
     with tempfile.TemporaryDirectory(prefix="zktui-") as folder:

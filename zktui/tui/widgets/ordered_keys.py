@@ -20,6 +20,7 @@ from zktui.tui.widgets.form import OneLineInput
 from zktui.tui.widgets.line_view import LineView
 from zktui.tui.widgets.screen_stack import SafeDismissalApp
 from zktui.tui.widgets.type_ahead import KeyRepeatTracker, TypeAheadGuardMixin
+lazy from zktui.tui.widgets.ctrl_c import resolve_ctrl_c
 
 INPUT_APPLY_TIMEOUT = 1.0
 """The longest time in seconds that the next key waits until the text of a closed input has been applied."""
@@ -80,8 +81,6 @@ class OrderedKeysApp(SafeDismissalApp):
         if self.aliases and isinstance(event, events.Key) and not event.is_forwarded:
             event = self._resolve_alias(event)
         if isinstance(event, events.Key) and event.key == "ctrl+c" and not event.is_forwarded:
-            from zktui.tui.widgets.ctrl_c import resolve_ctrl_c  # noqa: PLC0415  # it loads Textual's editor
-
             key = resolve_ctrl_c(self)
             if key is None:
                 return

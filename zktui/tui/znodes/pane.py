@@ -1,7 +1,7 @@
 """The znode browser's pane: a lazily loaded tree, and the data and stat of the selected znode."""
 
 from functools import cached_property
-from typing import TYPE_CHECKING, ClassVar, Self
+from typing import ClassVar, Self
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
@@ -28,9 +28,7 @@ from zktui.znodes.paths import get_parent_path, normalize_path
 from zktui.znodes.reader import ZnodeReader
 from zktui.znodes.routing import SessionRoute, SessionRouter
 from zktui.znodes.tree_model import Branch
-
-if TYPE_CHECKING:
-    from zktui.tui.znodes.tools import ZnodeTools
+lazy from zktui.tui.znodes.tools import ZnodeTools
 
 RECHECK_INTERVAL = 3.0
 """Seconds between polls of the visible znodes' stats."""
@@ -388,8 +386,6 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
 
     @cached_property
     def _tools(self) -> ZnodeTools:
-        from zktui.tui.znodes.tools import ZnodeTools  # noqa: PLC0415  # keeps the first paint fast
-
         return ZnodeTools(self._session, self._router, self._prompt, self._value_pane, on_done=self._show_tool_result)
 
     def _show_tool_result(self, path: str, rerouted: bool) -> None:

@@ -1,17 +1,17 @@
 """The operations that a command passes to `execute_edit`: at most one for each znode, in any order."""
 
+from __future__ import annotations  # Otherwise the types of fields would load their lazy imports.
+
 import enum
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from zktui.core.interfaces.znodes import AclEntry, CreateMode, ZnodeClient, ZnodeError
 from zktui.znodes.edit.actions import ChangeKind, SkippedZnode
 from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState
 from zktui.znodes.progress import Progress
-
-if TYPE_CHECKING:
-    from zktui.znodes.edit.backup import Backup
+lazy from zktui.znodes.edit.backup import Backup
 
 
 class CreateZnode(NamedTuple):

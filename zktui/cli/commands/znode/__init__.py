@@ -1,8 +1,8 @@
 """`zktui znode`: read, search, compare and change an ensemble's data from the command line."""
 
 import argparse
+import re
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import (
     Parser,
@@ -15,10 +15,23 @@ from zktui.cli.arguments import (
 )
 from zktui.cli.commands.znode import write_flags
 from zktui.util.errors import UsageError
-
-if TYPE_CHECKING:
-    from zktui.cli.handlers.znode.context import CommandContext, ZnodeHandler
-    from zktui.config.settings import Settings
+lazy from zktui.cli import bootstrap
+lazy from zktui.cli.handlers.znode import edit, read, transfer
+lazy from zktui.cli.handlers.znode.auth import build_credentials
+lazy from zktui.cli.handlers.znode.context import (
+    CommandContext,
+    ZnodeHandler,
+    ZnodeRequest,
+    run_in_thread,
+    run_offline,
+    run_on_cluster,
+)
+lazy from zktui.cli.handlers.znode.read import run_whoami
+lazy from zktui.config.settings import Settings
+lazy from zktui.core.interfaces.znodes import ClientCredentials
+lazy from zktui.znodes.paths import find_path_error
+lazy from zktui.znodes.search import CaselessPattern, SearchPattern, ZnodeFilter
+lazy from zktui.znodes.stat import ZnodeKind
 
 HELP = "read, search, compare and change znodes"
 MORE = "Connects through a port-forward, or directly with --connect HOST:PORT,…/chroot."
@@ -168,11 +181,6 @@ def _add_connection_flags(parser: Parser) -> None:
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli import bootstrap
-    from zktui.cli.handlers.znode.auth import build_credentials
-    from zktui.cli.handlers.znode.context import ZnodeRequest, run_in_thread, run_offline, run_on_cluster
-    from zktui.core.interfaces.znodes import ClientCredentials
-
     handler = build_handler(args, settings)
     rate = float(args.rate) if args.rate else None
     if args.connect and args.port:
@@ -223,8 +231,6 @@ def _build_connection_flags(args: argparse.Namespace) -> tuple[str, ...]:
 
 def build_handler(args: argparse.Namespace, settings: Settings) -> ZnodeHandler:
     """Validate the flags and return the operation's handler. Raises UsageError before any prompt or request."""
-    from zktui.znodes.paths import find_path_error
-
     for name in ("path", "target"):
         path = getattr(args, name, None)
         if path is not None and (error := find_path_error(path, sequential=getattr(args, "sequential", False))):
@@ -243,35 +249,23 @@ def build_handler(args: argparse.Namespace, settings: Settings) -> ZnodeHandler:
 
 
 def _build_ls(args: argparse.Namespace) -> ZnodeHandler:
-    from zktui.cli.handlers.znode import read
-
     return lambda ctx: read.run_ls(ctx, args.path, long=args.long)
 
 
 def _build_tree(args: argparse.Namespace) -> ZnodeHandler:
-    from zktui.cli.handlers.znode import read
-
     return lambda ctx: read.run_tree(ctx, args.path, depth=args.depth)
 
 
 def _build_path_handler(args: argparse.Namespace) -> ZnodeHandler:
-    from zktui.cli.handlers.znode import read
-
     run_operation = {"get": read.run_get, "stat": read.run_stat, "watch": read.run_watch}[args.operation]
     return lambda ctx: run_operation(ctx, args.path)
 
 
 def _build_whoami(_: argparse.Namespace) -> ZnodeHandler:
-    from zktui.cli.handlers.znode.read import run_whoami
-
     return run_whoami
 
 
 def _build_find(args: argparse.Namespace) -> ZnodeHandler:
-    from zktui.cli.handlers.znode import read
-    from zktui.znodes.search import ZnodeFilter
-    from zktui.znodes.stat import ZnodeKind
-
     try:
         owner = f"0x{int(args.session, 16):x}" if args.session else ""
     except ValueError:
@@ -296,11 +290,6 @@ def _build_find(args: argparse.Namespace) -> ZnodeHandler:
 
 
 def _build_grep(args: argparse.Namespace) -> ZnodeHandler:
-    import re
-
-    from zktui.cli.handlers.znode import read
-    from zktui.znodes.search import CaselessPattern, SearchPattern
-
     text: bytes = args.pattern.encode("utf-8", "surrogateescape")
     if args.fixed:
         text = re.escape(text)
@@ -309,33 +298,23 @@ def _build_grep(args: argparse.Namespace) -> ZnodeHandler:
 
 
 def _build_du(args: argparse.Namespace) -> ZnodeHandler:
-    from zktui.cli.handlers.znode import read
-
     return lambda ctx: read.run_du(ctx, args.path, depth=args.depth, top=args.top)
 
 
 def _build_export(args: argparse.Namespace) -> ZnodeHandler:
-    from zktui.cli.handlers.znode import transfer
-
     without = tuple(args.without)
     return lambda ctx: transfer.run_export(ctx, args.path, args.file, acls=not args.no_acl, without=without)
 
 
 def _build_diff(args: argparse.Namespace) -> ZnodeHandler:
-    from zktui.cli.handlers.znode import transfer
-
     return lambda ctx: transfer.run_diff(ctx, args.left, args.right, acls=not args.no_acl, unified=args.unified)
 
 
 def _build_acl(args: argparse.Namespace) -> ZnodeHandler:
-    from zktui.cli.handlers.znode import read
-
     return lambda ctx: read.show_acl(ctx, args.path, recursive=args.recursive)
 
 
 def _build_undo_list(args: argparse.Namespace) -> ZnodeHandler:
-    from zktui.cli.handlers.znode import edit
-
     return lambda ctx: edit.list_changes(ctx, args.change)
 
 

@@ -3,15 +3,19 @@
 import argparse
 import sys
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import YES_HELP, Parser, parse_duration, parse_non_negative_int
 from zktui.util.errors import UsageError
-
-if TYPE_CHECKING:
-    from zktui.cli.handlers.znode.context import ZnodeHandler
-    from zktui.core.interfaces.znodes import AclEntry, CreateMode
-    from zktui.znodes.edit.merge import AclChoice
+lazy from zktui.cli.handlers.znode import edit
+lazy from zktui.cli.handlers.znode.confirm import Confirmation
+lazy from zktui.cli.handlers.znode.context import ZnodeHandler
+lazy from zktui.core.interfaces.znodes import AclEntry, CreateMode
+lazy from zktui.util.bounded_read import TooLargeError, read_file, read_stream
+lazy from zktui.znodes.acl import OPEN_ACL, InvalidAclError, parse_acl
+lazy from zktui.znodes.edit.import_tree import ImportOptions
+lazy from zktui.znodes.edit.merge import AclChoice
+lazy from zktui.znodes.edit.operations import CreateZnode
+lazy from zktui.znodes.edit.sizes import MAX_VALUE_BYTES
 
 _ACL_ENTRY_SYNTAX = "SCHEME:ID:PERMS"
 
@@ -104,12 +108,6 @@ def is_change(args: argparse.Namespace) -> bool:
 
 def build_handler(args: argparse.Namespace) -> ZnodeHandler:
     """Return the handler of an operation that changes data. Raises UsageError for invalid flags."""
-    from zktui.cli.handlers.znode import edit
-    from zktui.cli.handlers.znode.confirm import Confirmation
-    from zktui.znodes.acl import OPEN_ACL
-    from zktui.znodes.edit.import_tree import ImportOptions
-    from zktui.znodes.edit.operations import CreateZnode
-
     confirmation = Confirmation(yes=args.yes, unprotected=tuple(getattr(args, "unprotect", ())), plan_only=args.plan)
     match args.operation:
         case "set":
@@ -153,8 +151,6 @@ def build_handler(args: argparse.Namespace) -> ZnodeHandler:
 
 
 def _parse_acl(texts: Sequence[str]) -> tuple[AclEntry, ...]:
-    from zktui.znodes.acl import InvalidAclError, parse_acl
-
     try:
         return parse_acl(texts)
     except InvalidAclError as error:
@@ -190,9 +186,6 @@ def _read_value(args: argparse.Namespace) -> bytes | None:
 
 
 def _read_value_file(file: str) -> bytes:
-    from zktui.util.bounded_read import TooLargeError, read_file, read_stream
-    from zktui.znodes.edit.sizes import MAX_VALUE_BYTES
-
     try:
         return read_stream(sys.stdin.buffer, MAX_VALUE_BYTES) if file == "-" else read_file(file, MAX_VALUE_BYTES)
     except OSError as error:
@@ -203,8 +196,6 @@ def _read_value_file(file: str) -> bytes:
 
 
 def _parse_create_mode(args: argparse.Namespace) -> CreateMode:
-    from zktui.core.interfaces.znodes import CreateMode
-
     has_ttl = args.ttl is not None
     conflicts_with_ephemeral = args.ephemeral and (args.container or has_ttl)
     conflicts_with_container = args.container and (args.sequential or has_ttl)

@@ -10,6 +10,7 @@ from zktui.clients.kube.kubeconfig.schema import UserEntry
 from zktui.util.bounded_read import MAX_CREDENTIAL_BYTES, read_file
 from zktui.util.errors import CredentialsRejectedError
 from zktui.util.redact import register_secrets
+lazy from zktui.clients.kube.auth import oidc
 
 TOKEN_FILE_TTL = 60.0
 """Seconds after which a token file is read again. The kubelet rotates service account tokens in place."""
@@ -45,8 +46,6 @@ class Credentials:
         has_static_login = bool(user.token or user.token_file or user.username)
         has_certificate = bool(user.client_certificate or user.client_certificate_data)
         if user.auth_provider is not None:
-            from zktui.clients.kube.auth import oidc  # noqa: PLC0415 - rarely needed
-
             oidc.validate_provider(user.auth_provider, self._user_label)
             if not has_static_login:
                 self._token, self.expires_at = oidc.get_id_token(context, user.auth_provider, refresh_margin)

@@ -29,6 +29,7 @@ from zktui.util.bounded_read import MAX_CREDENTIAL_BYTES, TooLargeError, read_fi
 from zktui.util.errors import CredentialsRejectedError, UsageError
 from zktui.util.redact import redact_secrets, register_secrets
 from zktui.util.text import parse_timestamp, sanitize
+lazy from zktui.clients.kube.kubeconfig import go_yaml
 
 BACKGROUND_TIMEOUT = 60.0
 """Seconds that a plugin may run while the UI owns the terminal. Before that, it may wait for the user without limit."""
@@ -229,8 +230,6 @@ def _parse_output(output: bytes) -> _ExecCredential | None:
 
     Return None if it is invalid. The parser's error is discarded because it quotes the output.
     """
-    from zktui.clients.kube.kubeconfig import go_yaml  # noqa: PLC0415 - a pod's service account needs no YAML
-
     try:
         is_json = output.lstrip().startswith(b"{")
         document = json.loads(output.decode("utf-8", "replace")) if is_json else go_yaml.load(output)

@@ -11,8 +11,11 @@ import time
 from collections.abc import Generator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 from urllib.parse import quote_plus, urlencode, urljoin, urlsplit
+
+lazy import urllib3
+lazy from urllib3 import Timeout, exceptions
 
 from zktui.clients.kube.kubeconfig.loader import ResolvedContext
 from zktui.clients.kube.kubeconfig.schema import AuthProvider
@@ -23,9 +26,11 @@ from zktui.util.debug_log import kube_log, log_request
 from zktui.util.errors import CredentialsRejectedError, UsageError
 from zktui.util.redact import register_secrets
 from zktui.util.text import format_duration
-
-if TYPE_CHECKING:
-    import urllib3
+lazy from zktui.clients.kube.auth.tls import TlsMaterial, create_ssl_context
+lazy from zktui.clients.kube.kubeconfig import go_yaml
+lazy from zktui.clients.kube.net.deadline import DeadlineConnection
+lazy from zktui.clients.kube.net.pool import create_pool_manager
+lazy from zktui.clients.kube.net.proxy import find_proxy
 
 EXPIRY_LEEWAY = 10.0
 """A token counts as expired this many seconds before its expiry, as in kubectl."""
@@ -158,8 +163,6 @@ def _request(
     headers: Mapping[str, str] | None = None,
 ) -> _IssuerResponse:
     """GET the URL, or POST the form to it, and follow redirects. Raises `CredentialsRejectedError` or `UsageError`."""
-    from urllib3 import exceptions  # noqa: PLC0415 - rarely needed
-
     if not _is_url(url):
         raise CredentialsRejectedError(
             f"Cannot refresh the OIDC token of {user_label}: the issuer's URL is invalid.", _LOGIN_HINT
@@ -183,8 +186,6 @@ def _request(
 def _send(
     pool: urllib3.PoolManager, url: str, form: Mapping[str, str] | None, headers: Mapping[str, str], deadline: float
 ) -> _IssuerResponse:
-    from urllib3 import Timeout  # noqa: PLC0415
-
     if form is None:
         method = "GET"
         body = None
@@ -232,8 +233,6 @@ def _get_origin(url: str) -> _Origin:
 
 def _describe_error(error: Exception, *, is_write: bool) -> str:
     """Describe a failed request without the error's text, which may contain a proxy URL with a password."""
-    from urllib3 import exceptions  # noqa: PLC0415
-
     if "CERTIFICATE_VERIFY_FAILED" in str(error):
         return "has an untrusted TLS certificate"
     if isinstance(error, exceptions.ReadTimeoutError | TimeoutError):
@@ -268,11 +267,6 @@ def _make_refresh_error(user_label: str, url: str, reason: str) -> CredentialsRe
 
 
 def _create_pool(config: Mapping[str, str], url: str, user_label: str) -> urllib3.PoolManager:
-    from zktui.clients.kube.auth.tls import TlsMaterial, create_ssl_context  # noqa: PLC0415
-    from zktui.clients.kube.net.deadline import DeadlineConnection  # noqa: PLC0415
-    from zktui.clients.kube.net.pool import create_pool_manager  # noqa: PLC0415
-    from zktui.clients.kube.net.proxy import find_proxy  # noqa: PLC0415
-
     try:
         authority = base64.b64decode(config.get("idp-certificate-authority-data", ""), validate=True)
         if not authority and (file := config.get("idp-certificate-authority")):
@@ -292,8 +286,6 @@ def _save_tokens(file: Path, user: str, new_tokens: Mapping[str, str]) -> None:
 
     Raises `OSError`.
     """
-    from zktui.clients.kube.kubeconfig import go_yaml  # noqa: PLC0415
-
     file = file.resolve()
     with _lock_kubeconfig(file):
         try:

@@ -5,6 +5,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import NoReturn
 
+lazy from urllib3.util.ssl_ import create_urllib3_context
+
 from zktui.clients.kube.auth.exec_plugin import PluginCredential
 from zktui.clients.kube.kubeconfig.loader import ResolvedContext
 from zktui.clients.kube.net import pem
@@ -61,8 +63,6 @@ def _read_certificate_and_key(context: ResolvedContext) -> tuple[bytes, bytes]:
 
 def create_ssl_context(material: TlsMaterial, user_label: str = "", cluster_label: str = "") -> ssl.SSLContext:
     """Create the TLS context. Raises `UsageError`, naming the given labels, if a certificate or key is unusable."""
-    from urllib3.util.ssl_ import create_urllib3_context  # noqa: PLC0415
-
     context = create_urllib3_context()
     context.sslsocket_class = IsolatedTlsSocket
     context.set_alpn_protocols(["http/1.1"])

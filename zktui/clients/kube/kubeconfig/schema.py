@@ -14,6 +14,7 @@ import msgspec
 from zktui.core.kube.unstructured import get_string
 from zktui.util.bounded_read import MAX_KUBECONFIG_BYTES, read_file
 from zktui.util.errors import UsageError
+lazy from zktui.clients.kube.kubeconfig import go_yaml
 
 
 class Base64Data(bytes):
@@ -142,8 +143,6 @@ def read_kubeconfig(path: Path) -> KubeconfigFile:
 
 
 def _read_document(path: Path) -> dict[str, Any]:
-    from zktui.clients.kube.kubeconfig import go_yaml  # noqa: PLC0415 - a pod's service account needs no YAML
-
     try:
         document = go_yaml.load(read_file(path, MAX_KUBECONFIG_BYTES))
     except FileNotFoundError:

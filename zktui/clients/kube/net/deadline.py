@@ -7,14 +7,12 @@ import http.client
 import io
 import socket
 import time
-from typing import TYPE_CHECKING, Any, cast
+from collections.abc import Buffer
+from typing import Any, cast
 
 from urllib3.connection import HTTPConnection
 
 from zktui.clients.kube.net.http1 import get_remaining_time
-
-if TYPE_CHECKING:
-    from _typeshed import WriteableBuffer
 
 BUFFER_SIZE = 65536
 """Larger than a TLS record, so that no decrypted bytes stay behind in the socket, where a selector cannot see them."""
@@ -62,7 +60,7 @@ class _DeadlineReader(io.RawIOBase):
     def readable(self) -> bool:
         return True
 
-    def readinto(self, buffer: WriteableBuffer, /) -> int | None:
+    def readinto(self, buffer: Buffer, /) -> int | None:
         if self.at_end:
             return 0
         self._sock.settimeout(get_remaining_time(self._deadline))

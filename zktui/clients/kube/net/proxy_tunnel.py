@@ -10,6 +10,7 @@ from zktui.clients.kube.net.http1 import get_remaining_time
 from zktui.clients.kube.net.proxy import Proxy, ProxyError, format_authority
 from zktui.clients.kube.net.tls_socket import IsolatedTlsSocket
 from zktui.util.text import sanitize
+lazy from zktui.clients.kube.net import tls_relay
 
 _SOCKS_VERSION = 5
 _SOCKS_CONNECT = 1
@@ -63,8 +64,6 @@ def connect_to_proxy(
         sock = _connect_tcp(proxy.host, proxy.port, deadline)
         if proxy.scheme != "https":
             return sock
-        from zktui.clients.kube.net import tls_relay  # noqa: PLC0415 - rarely needed
-
         try:
             context = ssl_context or ssl.create_default_context()
             context.sslsocket_class = IsolatedTlsSocket

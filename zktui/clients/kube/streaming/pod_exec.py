@@ -24,6 +24,7 @@ from zktui.core.interfaces import Clock, DialError, ExecResult, NoResponse, Reje
 from zktui.core.kube.objects import PodKey
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.debug_log import kube_log, log_request
+lazy from zktui.clients.kube.streaming.spdy_channels import SpdyChannels
 
 STDOUT = 1
 STDERR = 2
@@ -82,8 +83,6 @@ class HttpPodExecutor:
 def _create_codec(protocol: UpgradeProtocol) -> ChannelCodec:
     if not protocol.is_spdy:
         return WebSocketChannels()
-    from zktui.clients.kube.streaming.spdy_channels import SpdyChannels  # noqa: PLC0415 - rarely needed
-
     return SpdyChannels({STATUS: "error", STDOUT: "stdout", STDERR: "stderr"}, {}, STATUS)
 
 

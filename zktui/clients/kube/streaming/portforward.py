@@ -11,9 +11,8 @@ import selectors
 import socket
 import ssl
 import time
-from collections.abc import Generator
+from collections.abc import Buffer, Generator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from zktui.clients.kube.api.resources import PODS
 from zktui.clients.kube.net.socket_pump import CHUNK_SIZE, HIGH_WATER_MARK, SocketPump
@@ -25,9 +24,7 @@ from zktui.clients.kube.streaming.websocket import FrameError
 from zktui.core.interfaces import DialError
 from zktui.core.interfaces.zookeeper import PodSideError, TunnelLostError
 from zktui.core.kube.objects import PodKey
-
-if TYPE_CHECKING:
-    from _typeshed import ReadableBuffer, WriteableBuffer
+lazy from zktui.clients.kube.streaming.spdy_channels import SpdyChannels, TunneledSpdyChannels
 
 DATA = 0
 ERROR = 1
@@ -68,7 +65,7 @@ class ForwardedSocket(socket.socket):
     def get_ack_time(self) -> float | None:
         return self.state.acked_at
 
-    def sendall(self, data: ReadableBuffer, flags: int = 0, /) -> None:
+    def sendall(self, data: Buffer, flags: int = 0, /) -> None:
         with self._translate_errors():
             super().sendall(data, flags)
 
@@ -79,7 +76,7 @@ class ForwardedSocket(socket.socket):
             self._raise_if_failed()
         return data
 
-    def recv_into(self, buffer: WriteableBuffer, nbytes: int = 0, flags: int = 0) -> int:
+    def recv_into(self, buffer: Buffer, nbytes: int = 0, flags: int = 0) -> int:
         with self._translate_errors():
             count = super().recv_into(buffer, nbytes, flags)
         if not count:
@@ -147,8 +144,6 @@ def _build_path(pod: PodKey, port: int) -> str:
 def _create_codec(protocol: UpgradeProtocol, port: int) -> ChannelCodec:
     if protocol is PROTOCOLS[0]:
         return WebSocketChannels(port_prefix=True)
-    from zktui.clients.kube.streaming.spdy_channels import SpdyChannels, TunneledSpdyChannels  # noqa: PLC0415 - rarely needed
-
     streams = SpdyChannels({ERROR: "error", DATA: "data"}, {"port": str(port), "requestid": "0"}, DATA, ERROR)
     return TunneledSpdyChannels(streams) if protocol is TUNNELED_SPDY else streams
 

@@ -3,8 +3,9 @@
 import asyncio
 import re
 import time
+from collections.abc import AsyncGenerator
 from contextlib import aclosing
-from typing import TYPE_CHECKING, NamedTuple, cast
+from typing import NamedTuple, cast
 
 from msgspec import Struct
 
@@ -14,9 +15,7 @@ from zktui.core.interfaces import LogBatch, LogSource
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import ServerMode
 from zktui.readers.failures.log_tail import read_log_tail
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
+lazy from zktui.core.logs.parser import expand_json
 
 READ_TIMEOUT = 2.0
 """Seconds to wait for the tail of a log."""
@@ -90,8 +89,6 @@ async def read_role(logs: LogSource, pod: PodKey, container: str) -> LoggedRole:
 
 
 def _find_last_mode(batch: LogBatch) -> ServerMode | None:
-    from zktui.core.logs.parser import expand_json  # noqa: PLC0415  # keeps a healthy `status` fast
-
     for line in reversed(batch.lines):
         if not line.marker and (match := _ROLE_PATTERN.search(expand_json(line.text))):
             role = match[1] or match[2]

@@ -7,7 +7,6 @@ the `Dialer`, and is closed in the background.
 import threading
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from zktui.clients.zookeeper.connection.limiter import make_lasting
 from zktui.clients.zookeeper.protocol.types import (
@@ -32,10 +31,9 @@ from zktui.core.zookeeper.own_sessions import (
 from zktui.util.debug_log import log_request, zookeeper_log
 from zktui.util.system_clock import SystemClock
 from zktui.util.text import format_duration
-
-if TYPE_CHECKING:
-    from zktui.clients.zookeeper.protocol.kazoo_client import DialerHandler
-    from zktui.core.interfaces.znodes import WatchListener
+lazy from zktui.clients.zookeeper.protocol import kazoo_client
+lazy from zktui.clients.zookeeper.protocol.kazoo_client import DialerHandler
+lazy from zktui.core.interfaces.znodes import WatchListener
 
 _CLOCK = SystemClock()
 _POLL_INTERVAL = 0.01
@@ -83,8 +81,6 @@ class ZooKeeperSession:
             self._open(timeout, resume)
 
     def _open(self, timeout: float, resume: SessionId | None) -> None:
-        from zktui.clients.zookeeper.protocol import kazoo_client  # noqa: PLC0415 - many commands open no session
-
         handler = kazoo_client.DialerHandler(self._dialer, self.pod, self._port, timeout)
         client = kazoo_client.create_client(
             handler,

@@ -2,11 +2,9 @@
 
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
-if TYPE_CHECKING:
-    from zktui.core.interfaces.znodes import WatchListener
-
+lazy from zktui.core.interfaces.znodes import WatchListener
 
 MAX_DIAL_SECONDS = 10.0
 """The upper bound on the time that any `Dialer` takes."""

@@ -7,7 +7,6 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
-from typing import TYPE_CHECKING
 
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.cons import parse_cons
@@ -60,12 +59,12 @@ from zktui.core.zookeeper.types import (
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
-
-if TYPE_CHECKING:
-    from zktui.clients.zookeeper.membership.data_dirs import DataDirReader
-    from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
-    from zktui.core.zookeeper.server_reply import ReplyWord, ServerReply
-    from zktui.readers.containers.peer_connections import PathClient
+lazy from zktui.clients.zookeeper.admin.server_replies import build_reply_query
+lazy from zktui.clients.zookeeper.membership.data_dirs import DataDirReader
+lazy from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
+lazy from zktui.core.zookeeper.server_reply import ReplyWord, ServerReply
+lazy from zktui.readers.containers.peer_connections import PathClient
+lazy from zktui.readers.containers.probe_scripts import search_script
 
 _TIMEOUT_MARGIN = 0.5
 
@@ -590,9 +589,6 @@ class PodMemberClient:
 
     @cached_property
     def _data_dirs(self) -> DataDirReader:
-        # Imported late, because `status` and the first screen do not need it.
-        from zktui.clients.zookeeper.membership.data_dirs import DataDirReader  # noqa: PLC0415
-
         return DataDirReader(
             dialer=self._dialer,
             clock=self._clock,
@@ -613,16 +609,12 @@ class PodMemberClient:
         return await self._data_dirs.read_storage(ensemble, pod, await self.read_data_dirs(ensemble, pod))
 
     async def search_script(self, ensemble: Ensemble, pod: Pod, path: str) -> Reply[str]:
-        from zktui.readers.containers.probe_scripts import search_script  # noqa: PLC0415 - late, as `_data_dirs` is
-
         if self._executor is None:
             return NoResponse("this session runs no commands in containers", self._clock.now(), sent=False)
         return await search_script(self._executor, pod.key, ensemble.container, path)
 
     @cached_property
     def _paths(self) -> PathClient | None:
-        from zktui.readers.containers.peer_connections import PathClient  # noqa: PLC0415 - late, as `_data_dirs` is
-
         return PathClient(self._executor) if self._executor is not None else None
 
     async def try_paths(self, ensemble: Ensemble, pod: Pod, paths: Sequence[PeerPath]) -> PathResults:
@@ -656,9 +648,6 @@ class PodMemberClient:
     async def read_reply(
         self, ensemble: Ensemble, pod: Pod, word: ReplyWord, timeout: float = 4.0
     ) -> Reply[ServerReply]:
-        # Imported late, as `_data_dirs` is.
-        from zktui.clients.zookeeper.admin.server_replies import build_reply_query  # noqa: PLC0415
-
         return await self._read_load(build_reply_query(word), ensemble, pod, timeout)
 
     async def _read_load[T](self, query: LoadQuery[T], ensemble: Ensemble, pod: Pod, timeout: float) -> Reply[T]:

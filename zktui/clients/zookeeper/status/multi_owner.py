@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from zktui.core.discovery.merge_groups import OwnerGroup, merge_configs
 from zktui.core.interfaces import MemberClient, Reply, Success
@@ -20,10 +19,8 @@ from zktui.core.zookeeper.types import (
     MemberSessions,
     MemberStorage,
 )
-
-if TYPE_CHECKING:
-    from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
-    from zktui.core.zookeeper.server_reply import ReplyWord, ServerReply
+lazy from zktui.core.zookeeper.peer_paths import PathResults, PeerPath
+lazy from zktui.core.zookeeper.server_reply import ReplyWord, ServerReply
 
 
 @dataclass

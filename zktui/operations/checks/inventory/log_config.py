@@ -7,15 +7,12 @@ APPENDER` exists since 2.17.2.
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING
+lazy from xml.etree.ElementTree import Element
 
 from msgspec import Struct
 
 from zktui.operations.checks.inventory.safe_xml import parse_xml
 from zktui.util.java_properties import parse_properties
-
-if TYPE_CHECKING:
-    from xml.etree.ElementTree import Element
 
 LEVELS = ("ALL", "TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF")
 """The log levels, from the most verbose to the least."""
