@@ -51,6 +51,9 @@ def pytest_configure(config: pytest.Config) -> None:
     has_marker_option = config.option.markexpr or "-m" in config.invocation_params.args  # -m "" selects every test
     if not has_marker_option and not _names_part_of_suite(config):
         config.option.markexpr = DEFAULT_MARKERS
+    if config.option.markexpr:
+        # syrupy would report the snapshots of a sweep's other cases as unused, and delete them in an update.
+        config.option.disable_unused_snapshots = True
 
 
 def _names_part_of_suite(config: pytest.Config) -> bool:
