@@ -16,7 +16,7 @@ from pathlib import Path
 
 from zktui.demo.kubelet import jvm_class_archive
 
-ZOOKEEPER_VERSION = "3.9.4"
+ZOOKEEPER_VERSION = "3.9.7"
 MIN_ZOOKEEPER_VERSION = (3, 9)
 MIN_JAVA_RELEASE = 11
 """ZooKeeper 3.9 runs on Java 8, but `jdk.net.hosts.file` needs Java 9, and 11 is the oldest LTS release with it."""
@@ -25,12 +25,12 @@ DEPENDENCIES = (
     f"org.apache.zookeeper:zookeeper:{ZOOKEEPER_VERSION}",
     "io.dropwizard.metrics:metrics-core:4.1.12.1",
     "org.xerial.snappy:snappy-java:1.1.10.5",
-    "org.eclipse.jetty:jetty-server:9.4.57.v20241219",
-    "org.eclipse.jetty:jetty-servlet:9.4.57.v20241219",
+    "org.eclipse.jetty:jetty-server:9.4.58.v20250814",
+    "org.eclipse.jetty:jetty-servlet:9.4.58.v20250814",
     "commons-cli:commons-cli:1.5.0",
     "ch.qos.logback:logback-classic:1.3.15",
-    "com.fasterxml.jackson.core:jackson-databind:2.15.2",
-    "jline:jline:2.14.6",
+    "com.fasterxml.jackson.core:jackson-databind:2.22.3",
+    "org.jline:jline:3.30.14",
 )
 """The artifacts that a server and `zkCli.sh` need.
 
@@ -40,7 +40,7 @@ These are ZooKeeper and its `provided` or optional dependencies, in the versions
 EXCLUDED_ARTIFACTS = ("netty-tcnative-boringssl-static", "netty-transport-native-epoll")
 """Netty's native libraries, which are by far the largest files. Demo members use NIO."""
 
-COPY_GOAL = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
+COPY_GOAL = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies"
 SYSTEM_INSTALL_DIRS = (Path("/usr/share/zookeeper"), Path("/usr/share/java"), Path("/opt/zookeeper"))
 
 ProgressCallback = Callable[[str], None]
@@ -52,7 +52,7 @@ class MissingSoftwareError(Exception):
 
 @dataclass(frozen=True)
 class ZooKeeperDistribution:
-    """A Java executable and the ZooKeeper that it runs. `version` is ZooKeeper's, such as `3.9.4`."""
+    """A Java executable and the ZooKeeper that it runs. `version` is ZooKeeper's, such as `3.9.7`."""
 
     java: Path
     classpath: str
@@ -178,7 +178,7 @@ def read_jar_version(jar: Path) -> str | None:
 
 
 def get_cache_dir(environ: Mapping[str, str] = os.environ) -> Path:
-    """Return the directory of the cached ZooKeeper, `$XDG_CACHE_HOME/zktui/zookeeper-3.9.4`. It may not exist yet."""
+    """Return the directory of the cached ZooKeeper, `$XDG_CACHE_HOME/zktui/zookeeper-3.9.7`. It may not exist yet."""
     base = environ.get("XDG_CACHE_HOME") or Path(environ.get("HOME") or Path.home(), ".cache")
     return Path(base, "zktui", f"zookeeper-{ZOOKEEPER_VERSION}")
 

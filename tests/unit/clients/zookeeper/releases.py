@@ -12,9 +12,9 @@ from tests.deadline import CLUSTER_DEADLINE
 from zktui.demo.kubelet import zk_distribution
 
 COPY_GOAL = zk_distribution.COPY_GOAL.replace("copy-dependencies", "copy")
-CURATOR_VERSION = "5.7.1"
+CURATOR_VERSION = "5.9.0"
 GUAVA = "com.google.guava:guava:32.0.0-jre"
-NETTY_EPOLL = "io.netty:netty-transport-classes-epoll:4.1.119.Final"
+NETTY_EPOLL = "io.netty:netty-transport-classes-epoll:4.1.138.Final"
 PROMETHEUS_LIBRARIES = ("simpleclient", "simpleclient_common", "simpleclient_hotspot", "simpleclient_servlet")
 PROMETHEUS_CONFIG = (
     "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider\n"

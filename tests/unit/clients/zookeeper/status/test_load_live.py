@@ -19,6 +19,7 @@ from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces.deltas import PollResult
 from zktui.core.load.history import MarkKind
 from zktui.core.load.meter import RATE_SECONDS
+from zktui.demo.kubelet.zk_distribution import ZOOKEEPER_VERSION
 from zktui.readers.load.clients import ClientMeter
 from zktui.readers.load.monitor import LoadMonitor
 
@@ -150,7 +151,7 @@ async def test_figures_agree_with_the_clients(distribution, tmp_path, source, pr
         assert shown == pytest.approx(measured, rel=TOLERANCE), name
 
 
-@pytest.mark.parametrize("version", ["3.4.14", "3.9.4"])
+@pytest.mark.parametrize("version", ["3.4.14", ZOOKEEPER_VERSION])
 async def test_frozen_leader_election_and_restart_give_no_false_figure(distribution, tmp_path, version):
     release = find_release(distribution, version)
     servers = LocalEnsemble(release, tmp_path, 3, "srvr,mntr", jvm_options=("-Dzookeeper.jmx.log4j.disable=true",))

@@ -9,7 +9,7 @@ import org.apache.zookeeper.server.quorum.flexible.QuorumHierarchical;
 /**
  * Asks ZooKeeper's own verifier of random groups and weights which sets of voters are a quorum; recorded.txt has its answers.
  *
- *   java -cp "$HOME/.cache/zktui/zookeeper-3.9.4/lib/*" Record.java SEED LINES 2>/dev/null | grep '^quorum ' >recorded.txt
+ *   java -cp "$HOME/.cache/zktui/zookeeper-3.9.7/lib/*" Record.java SEED LINES 2>/dev/null | grep '^quorum ' >recorded.txt
  *
  * A line has a letter for each server (Participant, Observer), groups, weights, and a digit for each set of
  * participants: the n-th bit of the digit's place says whether server n+1 is in the set.
