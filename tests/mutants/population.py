@@ -17,6 +17,7 @@ from tests.mutants.scope import DECIDING_DESCRIPTIONS
 
 MAX_SHOWN = 70
 """The characters of source text in a mutant's name."""
+_BARE_EXCEPTION_LIST = re.compile(r"^( *except )([\w.]+(?:, [\w.]+)+):", re.MULTILINE)
 _WORDING_FUNCTION = re.compile(r"(\w+\.)?_?(describe|format|journal|report_|not_rejoined_reason|find_missing_members)")
 _OUTPUT_CALL = re.compile(r"(ctx\.(note|record|set_message)|self\._(emit|warn))\(")
 _TEXT_ASSIGNMENT = re.compile(
@@ -82,6 +83,7 @@ def _iter_functions(file: str, body: list[ast.stmt], prefix: str = "") -> Iterat
 def _extract(lines: list[str], span: range) -> tuple[str, str]:
     """Return the indentation of a function's first line, and the function without it."""
     text = "".join(lines[span.start - 1 : span.stop - 1])
+    text = _BARE_EXCEPTION_LIST.sub(r"\1(\2):", text)  # parso knows only the form with parentheses
     return text[: len(text) - len(text.lstrip())], text.lstrip()
 
 

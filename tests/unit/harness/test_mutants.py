@@ -113,3 +113,14 @@ def test_each_equivalent_mutant_exists():
     files = {file for file, _ in equivalents}
     existing = {(file, mutant.name) for file in files for mutant in list_mutants(ROOT / "zktui", file, SCOPE[file])}
     assert set(equivalents) <= existing and all(equivalents.values())
+
+
+def test_exception_list_without_parentheses_hides_no_mutant(tmp_path):
+    source = "def parse(text):\n    try:\n        return int(text) > 1\n    except {}:\n        return False\n"
+    (tmp_path / "bare.py").write_text(source.format("TypeError, ValueError"))
+    (tmp_path / "enclosed.py").write_text(source.format("(TypeError, ValueError)"))
+
+    bare = [mutant.name for mutant in list_mutants(tmp_path, "bare.py", "")]
+    enclosed = [mutant.name for mutant in list_mutants(tmp_path, "enclosed.py", "")]
+
+    assert bare == enclosed
