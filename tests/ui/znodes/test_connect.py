@@ -15,7 +15,10 @@ from zktui.core.interfaces.znodes import AclEntry, ClientCredentials, Connection
 from zktui.znodes.acl import OPEN_ACL
 
 JAAS_CONFIG = 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="s3cret"; };'
-SASL_PROVIDER_FLAG = "-Dzookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
+SASL_FLAGS = (
+    "-Dzookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
+    "-Dzookeeper.fips-mode=false",  # The default turns DIGEST-MD5 off.
+)
 
 
 @pytest.fixture(scope="module")
@@ -23,7 +26,7 @@ def server(distribution, tmp_path_factory):  # noqa: F811
     folder = tmp_path_factory.mktemp("sasl")
     (folder / "jaas").write_text(JAAS_CONFIG)
     servers = LocalEnsemble(
-        distribution, folder, 1, jvm_options=(f"-Djava.security.auth.login.config={folder}/jaas", SASL_PROVIDER_FLAG)
+        distribution, folder, 1, jvm_options=(f"-Djava.security.auth.login.config={folder}/jaas", *SASL_FLAGS)
     )
     address = servers.addresses["zk-0"]
 

@@ -33,6 +33,8 @@ DEFAULT_TIMEOUT = 120.0
 """Seconds to wait for one reply. The heartbeat detects a dead connection much sooner."""
 MAX_READ_REQUEST_BYTES = 500_000
 """The size limit of one multiRead request. By default a server accepts 1,048,575 bytes."""
+MAX_READ_OPERATIONS = 1_000
+"""The most reads in one multiRead request: the default of `zookeeper.multiRead.maxOps`."""
 _CLOSE_TIMEOUT = 0.8
 _REASONS_BY_CODE = {
     -6: ZnodeErrorReason.UNIMPLEMENTED,
@@ -122,14 +124,15 @@ class SessionClient:
         paths = (*data_paths, *parent_paths)
         value_paths = [self._to_server_path(path) for path in data_paths]
         list_paths = [self._to_server_path(path) for path in parent_paths]
+        replies = None
         if len(paths) > 1 and self._has_multi_read():
-            replies: list[Any] = []
-            for request in _split_reads(value_paths, list_paths):
-                replies += self._request(request, timeout=timeout)
-            replies = _with_errors(replies, paths)
-        else:
+            replies = self._read_together(value_paths, list_paths, timeout)
+
+        if replies is None:
             records = [*map(requests.GetDataRequest, value_paths), *map(requests.GetChildrenRequest, list_paths)]
             replies = self._pipeline(records, paths, timeout)
+        else:
+            replies = _with_errors(replies, paths)
         return replies[: len(data_paths)], replies[len(data_paths) :]
 
     def get_stats(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Stat | ZnodeError]:
@@ -168,6 +171,18 @@ class SessionClient:
 
     def _to_client_path(self, server_path: str) -> str:
         return server_path[len(self.chroot) :] or "/"
+
+    def _read_together(self, values: Sequence[str], lists: Sequence[str], timeout: float | None) -> list[Any] | None:
+        """Return the replies to multiRead requests, or None if the server's limits on those are below the defaults."""
+        replies: list[Any] = []
+        try:
+            for request in _split_reads(values, lists):
+                replies += self._request(request, timeout=timeout)
+        except ZnodeError as error:
+            if error.code is ZnodeErrorReason.BAD_ARGUMENTS:
+                return None
+            raise
+        return replies
 
     def _has_multi_read(self) -> bool:
         """Return whether the server is ZooKeeper 3.6 or later."""
@@ -292,14 +307,15 @@ def _with_errors[T](replies: Sequence[T | ErrorCode], paths: Sequence[str]) -> l
 
 
 def _split_reads(values: Sequence[str], lists: Sequence[str]) -> Iterator[requests.MultiReadRequest]:
-    """Yield as many requests as it takes to keep each below `MAX_READ_REQUEST_BYTES`."""
+    """Yield as many requests as it takes to keep each within `MAX_READ_REQUEST_BYTES` and `MAX_READ_OPERATIONS`."""
     longest_path = max(map(len, (*values, *lists)))
     max_entry_bytes = 3 * longest_path + 16  # its characters in UTF-8, and the entry's framing
-    if max_entry_bytes * (len(values) + len(lists)) <= MAX_READ_REQUEST_BYTES:
+    fitting_count = max(1, MAX_READ_REQUEST_BYTES // max_entry_bytes)
+    per_request = min(fitting_count, MAX_READ_OPERATIONS)
+    if len(values) + len(lists) <= per_request:
         yield requests.MultiReadRequest(values, lists)
         return
 
-    per_request = max(1, MAX_READ_REQUEST_BYTES // max_entry_bytes)
     for start in range(0, len(values), per_request):
         yield requests.MultiReadRequest(values[start : start + per_request], ())
     for start in range(0, len(lists), per_request):

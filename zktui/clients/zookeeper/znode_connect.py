@@ -270,6 +270,10 @@ def _open_client(setup: ClientSetup) -> ZnodeClient:
     return client
 
 
+class _SaslNotStartedError(SessionLostError):
+    """The server ended the session instead of sending its first challenge."""
+
+
 def _open_session(route: _Route, credentials: ClientCredentials, resume: SessionId | None = None) -> ZooKeeperSession:
     session = ZooKeeperSession(BatchingDialer(route.dialer), route.pod, route.port, allow_read_only=resume is None)
     session.open(CONNECT_TIMEOUT, resume)
@@ -284,15 +288,20 @@ def _open_session(route: _Route, credentials: ClientCredentials, resume: Session
             session.call(lambda client: client.add_auth_async(login.scheme, credential), CONNECT_TIMEOUT)
     except (SessionLostError, RequestRejectedError, SaslError) as error:
         session.close()
-        if isinstance(error, SaslError):
+        if isinstance(error, SaslError | _SaslNotStartedError):
             raise
         raise SessionLostError(f"{login.scheme} authentication failed for {login.user}") from None
     return session
 
 
 def _run_sasl_exchange(session: ZooKeeperSession, exchange: DigestMd5) -> None:
-    token: bytes | None = b""
-    while token is not None:
-        step = requests.SaslRequest(token)
-        challenge = session.call(lambda client, step=step: client.request(step), CONNECT_TIMEOUT)
-        token = exchange.respond(challenge)
+    def send(token: bytes) -> bytes:
+        return session.call(lambda client: client.request(requests.SaslRequest(token)), CONNECT_TIMEOUT)
+
+    try:
+        challenge = send(b"")
+    except SessionLostError, RequestRejectedError:
+        # No credentials have been sent yet, so they are not the cause.
+        raise _SaslNotStartedError("the server did not start SASL; DIGEST-MD5 needs fips-mode=false") from None
+    while (token := exchange.respond(challenge)) is not None:
+        challenge = send(token)

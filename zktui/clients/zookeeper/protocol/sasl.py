@@ -11,7 +11,7 @@ _FIELD_PATTERN = re.compile(r'([a-zA-Z-]+)=(?:"((?:[^"\\]|\\.)*)"|([^,\s]+))')
 
 
 class SaslError(Exception):
-    """The server did not prove that it has the password, or does not support DIGEST-MD5."""
+    """The server did not prove that it has the password, or does not offer DIGEST-MD5."""
 
 
 class DigestMd5:
