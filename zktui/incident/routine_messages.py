@@ -21,7 +21,7 @@ _JOINING = (
     r"Failed to resolve address",  # A pod has no DNS name before it runs.
     r"Unexpected exception, tries=",
     r"Got zxid 0x\w+ expected",
-    r"Commiting zxid 0x\w+00000000 from|First is 0x?0$",
+    r"Committ?ing zxid 0x\w+00000000 from|First is 0x?0$",
     r"Unhandled scenario for peer|Cannot send TRUNC to peer",
     r"setLastSeenQuorumVerifier called with stale config|Clobbering already-set",
     r"InterruptedException",

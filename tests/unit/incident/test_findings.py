@@ -238,11 +238,13 @@ async def test_only_the_most_frequent_messages_are_listed(scene):
 
 
 ROUTINE = (
-    # ZooKeeper 3.4.14 to 3.9.4 logged these at a start, for probes, and when a member was restarted.
+    # ZooKeeper 3.4.14 to 3.10.0 log these at a start, for probes, and when a member was restarted.
     "WARN maxCnxns is not configured, using default value 0.",
     "WARN Empty contextPath",
     "WARN ServletContext@o.e.j.s.ServletContextHandler@2358{/,null,STARTING} has uncovered http methods for path: /*",
     "WARN Got zxid 0x100000001 expected 0x1",
+    "WARN Commiting zxid 0x100000000 from /10.0.0.2:2888 not first!",
+    "WARN Committing zxid 0x100000000 from /10.0.0.2:2888 not first!",
     "WARN Unexpected exception, tries=0, connecting to /10.0.0.2:2888\njava.net.ConnectException: Connection refused",
     "ERROR Unexpected exception causing shutdown while sock still open\njava.io.EOFException: null",
     "ERROR Unexpected exception in LearnerHandler: \njava.io.EOFException: null",
