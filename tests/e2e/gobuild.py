@@ -68,7 +68,7 @@ def _get_build_flags() -> list[str]:
 def _build_module(module: str, output_dir: Path, on_progress: ProgressCallback) -> None:
     folder = MODULES_DIR / module
     go_mod = json.loads(_run_go(folder, "mod", "edit", "-json"))
-    tools = [str(tool["Path"]) for tool in go_mod["Tool"] or ()]
+    tools = [str(tool["Path"]) for tool in go_mod.get("Tool", ())]
     packages = tools or [str(go_mod["Module"]["Path"])]
     # All downloads happen in this step.
     fetch_with_retries(f"the modules of {module}", lambda: _run_go(folder, "list", "-deps", *packages), on_progress)

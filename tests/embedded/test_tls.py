@@ -118,7 +118,7 @@ def test_ensemble_requires_client_certificate_and_password(empty_cluster: Scenar
     assert wait_for("a quorum", read_modes) == ["follower", "follower", "leader"]
     without_cert = ssl.create_default_context(cadata=trust_store)
     without_cert.check_hostname = False
-    with pytest.raises(ssl.SSLError, match="bad certificate"):
+    with pytest.raises(ssl.SSLError, match=r"certificate required|bad certificate"):  # Java 25 and Java 17
         read_mode(addresses[0], without_cert)
 
     (tmp_path / "jaas").write_text(f'Client {{ {LOGIN_MODULE} username="ann" password="secret"; }};')
