@@ -104,6 +104,11 @@ class TerminalProgram:
         self, description: str, predicate: Callable[[str], object], timeout: float = 60.0, since: float = 0.0
     ) -> float:
         """Return the first time, not before `since`, at which the screen's text satisfied `predicate`."""
+        if self._rendered_count:  # An earlier wait may have rendered it, and an idle screen sends nothing more.
+            at, _ = self.chunks[self._rendered_count - 1]
+            if at >= since and predicate(self._screen.get_text()):
+                return at
+
         deadline = time.monotonic() + timeout
         while True:
             if exited := self.process.poll() is not None:

@@ -45,9 +45,7 @@ def test_slow_link_to_api_server(
                 program.wait("the root's children", lambda screen: "▸ zookeeper" in screen)
                 start = program.press("3")
                 program.wait("the tree's key hints", lambda screen: "go to" in screen, since=start)
-                program.press("\x1b[B")
-                time.sleep(1)  # the cursor is only a color there, so no text can be awaited
-                start = program.press("\x1b[C")
+                start = program.press("\x1b[B\x1b[C")  # Selecting a znode without data already lists its children.
                 shown_at = program.wait("the znode's children", lambda screen: "quota" in screen, since=start)
             else:
                 start = program.press("d")
