@@ -18,16 +18,17 @@ def list_unexplained_elections(
     voter_events = (event for event in events if event.member not in observers)
     voter_changes = [own for name, own in changes.items() if name not in observers]
 
-    times: list[float] = []
+    # Followers can return to a leader before it steps down. Only the last loss before that is an election.
+    times: dict[frozenset[RoleChange], float] = {}
     for loss in find_quorum_losses(voter_events, count_voters(view), get_sync_timeout(view)):
         if loss.ended_at is None or not loss.is_end_confirmed:
             continue
         departures = [departure for own in voter_changes if (departure := _find_survived_departure(own, loss))]
         survivors = {departure.member for departure in departures}
-        old_leaders = (departure.member for departure in departures if departure.kind is EventKind.STEPPED_DOWN)
-        if any(is_unexplained(view, leader, survivors) for leader in old_leaders):
-            times.append(loss.ended_at)
-    return times
+        step_downs = frozenset(departure for departure in departures if departure.kind is EventKind.STEPPED_DOWN)
+        if any(is_unexplained(view, step_down.member, survivors) for step_down in step_downs):
+            times[step_downs] = loss.ended_at
+    return sorted(times.values())
 
 
 def _find_survived_departure(changes: Sequence[RoleChange], loss: QuorumLoss) -> RoleChange | None:

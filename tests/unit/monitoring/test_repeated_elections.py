@@ -194,6 +194,18 @@ async def test_logged_elections_after_which_the_old_leader_started_anew_do_not_c
     assert not scene.codes
 
 
+async def test_followers_that_return_to_the_same_leader_are_no_election(scene):
+    for follower in (0, 2):
+        scene.log(130, follower, LOST)
+        scene.log(129, follower, FOLLOWS, SYNCED)
+    log_elections(scene, count=2)
+
+    await scene.run_status()
+
+    assert scene.world.logs.read_calls
+    assert not scene.codes
+
+
 async def test_logged_attempts_in_which_nobody_served_do_not_count(scene):
     for ago in (200, 160, 120, 80):
         scene.log(ago, 1, LEADS)
