@@ -41,7 +41,11 @@ def _find_survived_departure(changes: Sequence[RoleChange], loss: QuorumLoss) ->
         has_served_until_loss = (
             joined_at < loss.noticed_at and change.timestamp >= loss.started_at - SAME_ELECTION_SECONDS
         )
-        if has_served_until_loss and not change.has_failed:
-            has_gone_on = any(later.kind in JOIN_KINDS for later in changes[index + 1 :])
-            return change if has_gone_on else None
+        if not has_served_until_loss or change.has_failed:
+            continue
+
+        later_joins = [later for later in changes[index + 1 :] if later.kind in JOIN_KINDS]
+        has_returned_before_loss = any(not join.has_failed and join.timestamp < loss.started_at for join in later_joins)
+        if not has_returned_before_loss:
+            return change if later_joins else None
     return None

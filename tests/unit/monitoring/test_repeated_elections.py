@@ -140,9 +140,9 @@ async def test_elections_do_not_count_while_restarts_would_go_unnoticed(scene):
     assert ELECTIONS not in scene.problems
 
 
-def log_elections(scene, *, old_leader_logs=(STEPS_DOWN,), count=3):
+def log_elections(scene, *, old_leader_logs=(STEPS_DOWN,), count=3, interval=30):
     for index, leader in enumerate(LEADERS[:count]):
-        ago = 100 - 30 * index
+        ago = 100 - interval * index
         scene.log(ago, 0, LOST)
         scene.log(ago, leader, LOST)
         scene.log(ago - 1, leader, LEADS, HAS_QUORUM)
@@ -152,8 +152,9 @@ def log_elections(scene, *, old_leader_logs=(STEPS_DOWN,), count=3):
     scene.serve(LEADERS[count - 1], 12, leader_seconds=40)
 
 
-async def test_status_looks_back_under_a_young_leader(scene):
-    log_elections(scene)
+@pytest.mark.parametrize("interval", [30, 5])
+async def test_status_looks_back_under_a_young_leader(scene, interval):
+    log_elections(scene, interval=interval)
     await scene.run_status()
     assert scene.problems[ELECTIONS].figure.startswith("3 in")
 
