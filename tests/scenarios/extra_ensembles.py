@@ -36,6 +36,19 @@ def run_kubectl(cluster: ScenarioCluster, *args: str) -> str:
     return result.out
 
 
+def delete_pods(cluster: ScenarioCluster, *selection: str) -> None:
+    """Delete pods, and wait until they are gone. kubectl's own wait hangs if a successor takes the name too soon."""
+
+    def list_uids() -> set[str]:
+        output = run_kubectl(cluster, "get", "pods", *selection, "-o", "jsonpath={.items[*].metadata.uid}")
+        return set(output.split())
+
+    deleted = list_uids()
+    assert deleted
+    run_kubectl(cluster, "delete", "pods", *selection, "--grace-period=1", "--wait=false")
+    wait_for("the pods to be deleted", lambda: deleted.isdisjoint(list_uids()))
+
+
 def list_pods(cluster: ScenarioCluster, shape: Shape) -> list[Any]:
     output = run_kubectl(cluster, "-n", shape.name, "get", "pods", "-l", shape.selector, "-o", "json")
     return json.loads(output)["items"]

@@ -13,7 +13,7 @@ from kazoo.client import KazooClient
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster, has_tool, wait_for
-from tests.scenarios.extra_ensembles import run_kubectl
+from tests.scenarios.extra_ensembles import delete_pods, run_kubectl
 from tests.scenarios.terminal import Terminal
 
 ELECTIONS = "Leader elections keep repeating"
@@ -84,7 +84,8 @@ def test_restarts_under_load_raise_no_alarm(own_cluster):
         run_kubectl(own_cluster, "rollout", "status", "statefulset/zk")
         for _ in range(3):
             own_cluster.wait_for_quorum()
-            run_kubectl(own_cluster, "delete", "pod", own_cluster.read_ensemble()["leader"], "--grace-period=1")
+            leader = own_cluster.read_ensemble()["leader"]
+            delete_pods(own_cluster, f"--field-selector=metadata.name={leader}")
         own_cluster.wait_for_quorum()
 
         plain.press("Enter")
@@ -95,7 +96,7 @@ def test_restarts_under_load_raise_no_alarm(own_cluster):
 
 def test_faults_of_clients_and_errors_are_named_while_they_keep_coming(own_cluster):
     run_kubectl(own_cluster, "set", "env", "statefulset/zk", "JAVA_TOOL_OPTIONS=-Dzookeeper.enforceQuota=true")
-    run_kubectl(own_cluster, "delete", "pods", "--selector=app=zk", "--grace-period=1")
+    delete_pods(own_cluster, "--selector=app=zk")
     own_cluster.wait_for_quorum()
     addresses = read_addresses(own_cluster)
     server = addresses[own_cluster.read_ensemble()["leader"]]

@@ -16,8 +16,11 @@ from pathlib import Path
 # The system call numbers are the same on every architecture.
 SYS_PIDFD_OPEN = 434
 SYS_PIDFD_GETFD = 438
-CUT_INTERVAL = 0.1
-"""The seconds between two sweeps. Sweeps alone are too slow, so the pod must also be isolated in DNS."""
+CUT_INTERVAL = 0.02
+"""The seconds between two sweeps, fewer than a member needs to join its leader at an address that it has cached.
+
+Sweeps alone let single messages pass, so the pod must also be isolated in DNS.
+"""
 
 _libc = ctypes.CDLL(None, use_errno=True) if sys.platform.startswith("linux") else None
 
