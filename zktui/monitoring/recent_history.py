@@ -96,13 +96,22 @@ def _is_moving_member(view: EnsembleView, activity: Activity) -> bool:
     return any(is_being_moved(member.pod, activity) for member in view.members)
 
 
+def _find_leader(view: EnsembleView) -> Member | None:
+    return next((member for member in view.members if member.role is ServerMode.LEADER), None)
+
+
+def _has_leader_detail(view: EnsembleView) -> bool:
+    leader = _find_leader(view)
+    return leader is not None and leader.report.detail is not None
+
+
 async def _may_have_had_elections(session: Session, view: EnsembleView) -> bool:
     """Return whether the leader is young, or is being elected, and the epoch allows for enough elections."""
     quorum = view.quorum
     if quorum.health is not QuorumHealth.QUORUM:
         return bool(_list_possibly_syncing(view))
 
-    leader = next((member for member in view.members if member.role is ServerMode.LEADER), None)
+    leader = _find_leader(view)
     if leader is None or quorum.epoch is None or quorum.epoch <= MIN_ELECTIONS:
         return False
     detail = leader.report.detail
@@ -123,6 +132,8 @@ class _SyncWatch(Struct):
 class _Tracked(Struct):
     watch: ElectionWatch = field(default_factory=ElectionWatch)
     looked_back_at: float | None = None
+    awaits_leader_detail: bool = False
+    """Whether the first look back read nothing, while the leader had not yet reported its age."""
     logged_elections: Sequence[float] = ()
     fatal_errors: Mapping[str, KnownError] = {}
     syncs: _SyncWatch | None = None
@@ -192,8 +203,10 @@ class HistoryMonitor:
             return
 
         now = self._session.clock.timestamp()
-        if tracked.looked_back_at is None:
+        has_late_detail = tracked.awaits_leader_detail and _has_leader_detail(view)
+        if tracked.looked_back_at is None or has_late_detail:
             tracked.looked_back_at = now
+            tracked.awaits_leader_detail = False
             self._start_task(self._read_earlier_elections(tracked, view))
         elif tracked.has_new_elections(now):
             tracked.looked_back_at = now
@@ -204,6 +217,8 @@ class HistoryMonitor:
             logs = await self._read_all_logs(view)
             tracked.logged_elections = logs.list_elections(view)
             tracked.fatal_errors = logs.find_fatal_errors()
+        else:
+            tracked.awaits_leader_detail = not _has_leader_detail(view)
 
     async def _read_fatal_errors(self, tracked: _Tracked, view: EnsembleView) -> None:
         logs = await self._read_all_logs(view)

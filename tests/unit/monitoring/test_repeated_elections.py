@@ -159,6 +159,20 @@ async def test_status_looks_back_under_a_young_leader(scene, interval):
     assert scene.problems[ELECTIONS].figure.startswith("3 in")
 
 
+async def test_ui_looks_back_when_the_leaders_age_arrives_late(scene):
+    log_elections(scene)
+    scene.change_reports(detail=None)
+    await scene.update()
+    assert not scene.world.logs.read_calls
+
+    scene.change_reports(detail=MemberDetail(leader_uptime=40_000))
+    await scene.update()
+    await scene.update()
+
+    assert scene.problems[ELECTIONS].figure.startswith("3 in")
+    assert len(scene.world.logs.read_calls) == 3
+
+
 async def test_ui_looks_back_once_and_adds_what_it_watches(scene):
     log_elections(scene, count=2)
     await scene.update()
