@@ -15,6 +15,8 @@ from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster, has_tool, wait_for
 from tests.scenarios.extra_ensembles import delete_pods, run_kubectl
 from tests.scenarios.terminal import Terminal
+from zktui.monitoring.recent_history import MAX_LOOK_BACK_READS
+from zktui.monitoring.role_logs import READ_TIMEOUT
 
 ELECTIONS = "Leader elections keep repeating"
 CLIENT_PORT = 2181
@@ -75,7 +77,7 @@ def test_three_elections_without_a_restart_are_named(own_cluster):
 
     assert "repeated-elections" in list_codes(own_cluster)
     with open_front_end(own_cluster) as late_ui:
-        late_ui.wait_for_text(f"{ELECTIONS}: 3 in")
+        late_ui.wait_for_text(f"{ELECTIONS}: 3 in", deadline=MAX_LOOK_BACK_READS * READ_TIMEOUT + DEADLINE)
 
 
 def test_restarts_under_load_raise_no_alarm(own_cluster):

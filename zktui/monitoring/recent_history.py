@@ -33,8 +33,8 @@ AGE_TIMEOUT = 1.0
 MAX_ENSEMBLES = 6
 """The most ensembles whose logs are read at one time."""
 LOOK_BACK_INTERVAL = 30.0
-MAX_LOOK_BACK_READS = 5
-"""A slow link or a busy machine can need several reads, each of which continues the one before."""
+MAX_LOOK_BACK_READS = 20
+"""A slow link or a busy machine can need many reads, each of which continues the one before. These take a minute."""
 SYNC_DELAY = 3.0
 """The seconds for which a member looks before its log is read. A normal election is over by then."""
 SYNC_INTERVAL = 4.0
