@@ -14,13 +14,14 @@ from _pytest.terminal import TerminalReporter
 from tests.parts import parse_part, pytest_collection_modifyitems
 from tests.scenarios.cluster import ScenarioCluster
 from tests.tiers import pytest_configure, pytest_itemcollected, pytest_pycollect_makeitem
-from tests.workers import pytest_xdist_auto_num_workers, pytest_xdist_make_scheduler
+from tests.workers import pytest_make_collect_report, pytest_xdist_auto_num_workers, pytest_xdist_make_scheduler
 from zktui.util import redact
 
 __all__ = [
     "pytest_collection_modifyitems",
     "pytest_configure",
     "pytest_itemcollected",
+    "pytest_make_collect_report",
     "pytest_pycollect_makeitem",
     "pytest_xdist_auto_num_workers",
     "pytest_xdist_make_scheduler",
@@ -28,6 +29,8 @@ __all__ = [
 
 os.environ["TZ"] = "UTC"  # screens show local time
 time.tzset()
+
+gc.set_threshold(50_000)  # pytest's collection and Textual allocate so much that the default slows them down
 
 # Under nohup, or in the background of a script, the programs under test would ignore these signals too. Unlike SIG_IGN,
 # a handler is not inherited.
@@ -72,7 +75,6 @@ def pytest_collection_finish() -> None:
     """Freeze the collected tests and modules, which live until the end, so that the garbage collector skips them."""
     gc.collect()
     gc.freeze()
-    gc.set_threshold(50_000)  # Textual allocates so much that the default of 700 slows the UI tests down
 
 
 @pytest.hookimpl(wrapper=True)

@@ -7,8 +7,9 @@ takes the longest file first, which leaves the short ones for the end.
 With real nodes, each worker has a whole Kubernetes cluster, so there are far fewer workers.
 """
 
+import fcntl
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Generator, Mapping, Sequence
 
 import pytest
 from xdist.remote import Producer
@@ -52,6 +53,16 @@ def choose_next_file(files: Mapping[str, Sequence[str]], *, io_bound: bool) -> s
 
 def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> LongestFirstScheduler | None:
     return LongestFirstScheduler(config, log) if config.getoption("dist") == "loadfile" else None
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, object, object]:
+    """Let one worker at a time import a test file. The first caches its bytecode, which all would otherwise compile."""
+    if not isinstance(collector, pytest.Module):
+        return (yield)
+    with collector.path.open() as source:
+        fcntl.flock(source, fcntl.LOCK_EX)
+        return (yield)
 
 
 def count_workers() -> int:
