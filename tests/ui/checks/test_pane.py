@@ -354,6 +354,7 @@ async def test_app_quits_cleanly_while_checks_are_running(world: FakeWorld, sess
     assert pilot.app.return_code == 0
 
 
+@pytest.mark.slow
 async def test_chapter_details_list_only_problems(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await run_checks_in_pane(pilot, world)

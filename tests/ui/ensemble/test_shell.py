@@ -15,6 +15,8 @@ from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.shell_command import SHELL_SCRIPT, build_shell_command
 from zktui.tui.widgets.confirm import ConfirmScreen
 
+pytestmark = pytest.mark.slow
+
 SIZE = (120, 36)
 
 
@@ -129,6 +131,7 @@ async def test_shell_is_off(session, kubectl, setting):
     assert kubectl.calls == []
 
 
+@pytest.mark.smoke
 async def test_guarded_context_needs_its_name(session, kubectl):
     app = ZktuiApp(session)
     app.guard_confirmation = "prod"

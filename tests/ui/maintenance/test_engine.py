@@ -155,6 +155,7 @@ async def test_leader_node_is_maintained_from_selection_to_done(tmp_path: Path) 
         await wizard.wait_for_screen(MainScreen)
 
 
+@pytest.mark.slow
 async def test_run_is_paused_resumed_aborted_and_uncordoned_with_keys(tmp_path: Path) -> None:
     async with open_simulated_wizard(tmp_path, seed=2) as wizard:
         node, clock = wizard.leader.node, wizard.harness.clock

@@ -12,12 +12,13 @@ from zktui.maintenance.model.run import CommandKind, RunStatus
 from zktui.tui.maintenance import run_requests
 from zktui.tui.widgets.question import Question, Withdrawal
 
+pytestmark = pytest.mark.slow
+
 
 async def wait_for_text(wizard, text):
     await wizard.wait_until(lambda: text in read_screen(wizard.pilot))
 
 
-@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("key", ["a", "s", "q", "ctrl+c"])
 async def test_run_waits_while_the_question_is_open(tmp_path, key):
     async with start_wizard(tmp_path, run_state="gates") as wizard:
@@ -41,7 +42,6 @@ async def test_run_waits_until_the_last_of_two_questions_is_answered(tmp_path):
         assert not wizard.engine.is_question_open
 
 
-@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(("key", "keeps_waiting"), [("w", True), ("l", False)])
 async def test_only_a_suspended_run_keeps_waiting_as_the_app_exits(tmp_path, monkeypatch, key, keeps_waiting):
     async with start_wizard(tmp_path, run_state="gates") as wizard:
@@ -52,7 +52,6 @@ async def test_only_a_suspended_run_keeps_waiting_as_the_app_exits(tmp_path, mon
         assert wizard.engine.is_question_open is keeps_waiting
 
 
-@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("key", ["a", "q"])
 async def test_dialog_warns_of_a_command_that_started_just_before_it(tmp_path, key):
     async with start_wizard(tmp_path, run_state="gates") as wizard:
@@ -76,6 +75,7 @@ async def test_quit_dialog_offers_only_to_quit_once_the_run_has_ended(tmp_path, 
         assert exits
 
 
+@pytest.mark.smoke
 async def test_skip_is_not_applied_to_the_next_node_and_its_dialog_stays_open(tmp_path):
     async with start_wizard(tmp_path, run_state="gates") as wizard:
         run = wizard.engine.run

@@ -77,6 +77,7 @@ async def test_too_small_screen_closes_if_terminal_grew_during_prompt(tmp_path: 
         await wizard.wait_for_screen(RunScreen)
 
 
+@pytest.mark.slow
 async def test_help_lists_run_commands_on_first_page(tmp_path: Path) -> None:
     async with start_wizard(tmp_path, run_state="gates", size=SMALL) as wizard:
         await wizard.press("question_mark")
@@ -114,7 +115,7 @@ async def test_run_change_is_painted(tmp_path: Path) -> None:
         assert wizard.read_page("journal").count("Cordoning node-3") == 1
 
 
-@pytest.mark.sweep(keep=6)
+@pytest.mark.sweep(keep=3)
 @pytest.mark.parametrize(
     ("state", "keys", "command"),
     [
@@ -153,7 +154,7 @@ async def test_keys_send_run_commands(tmp_path: Path, state: str, keys: list[str
         assert wizard.engine.commands == [command]
 
 
-@pytest.mark.sweep(keep=4)
+@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize(
     ("state", "keys"),
     [

@@ -16,6 +16,8 @@ from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.alerts import MINOR_ALERT_DELAY
 from zktui.tui.ensemble.banner import Banner
 
+pytestmark = pytest.mark.slow
+
 SIZE = (80, 23)
 MEASURING_SECONDS = 30
 
@@ -60,6 +62,7 @@ async def test_fault_that_begins_under_the_screen_is_shown(tmp_path, fault, mess
         assert await measure(pilot, servers, until=lambda: message in read_alerts(pilot)), read_screen(pilot)
 
 
+@pytest.mark.smoke
 async def test_known_problem_is_shown_as_soon_as_the_screen_opens(tmp_path):
     servers = Servers(write_rate=20)
     servers.change("zk-0", fsync_time=800)

@@ -13,11 +13,12 @@ from zktui.tui.widgets.builtin_editor import EditorScreen
 from zktui.tui.widgets.form import FormField, FormScreen
 from zktui.tui.znodes.diff import DiffScreen
 
+pytestmark = pytest.mark.slow
+
 SIZE = (120, 36)
 QUESTION = "Discard your edit?"
 
 
-@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("keys", ["?", "K", "Kn", ":", "/", "2/", "2s"])
 async def test_ctrl_c_closes_a_dialog_or_field_and_then_quits(session, monkeypatch, keys):
     async with ZktuiApp(session).run_test(size=SIZE) as pilot:
@@ -47,7 +48,6 @@ async def test_ctrl_c_copies_a_selection_unless_it_is_a_secret(session, is_secre
         assert pilot.app.screen is form
 
 
-@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize("key", ["escape", "ctrl+c"])
 async def test_editor_asks_before_it_discards_an_edit(session, key):
     results = []
@@ -71,6 +71,7 @@ async def test_editor_closes_at_once_without_an_edit(session):
         assert pilot.app.screen is get_main_screen(pilot)
 
 
+@pytest.mark.smoke
 async def test_quitting_from_the_review_of_an_edit_asks_first(session, monkeypatch):
     async with ZktuiApp(session).run_test(size=SIZE) as pilot:
         exits = record_exits(pilot, monkeypatch)
@@ -120,7 +121,6 @@ async def test_toast_that_expires_while_it_is_created_gets_a_timer_that_fires(se
         await wait_until(pilot, lambda: not pilot.app.screen.query(Toast))
 
 
-@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("keys", ["Kn", "/x", "?", "m"])
 @pytest.mark.parametrize("is_typed_before", [True, False])
 async def test_keys_around_an_exit_cause_no_error(session, keys, is_typed_before):

@@ -10,6 +10,8 @@ from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.pane import LogPane
 from zktui.tui.widgets.command_palette import Command, ViewCommand, rank_commands
 
+pytestmark = pytest.mark.slow
+
 CHANGES = ("Drill: delete and recreate the StatefulSet (pods keep running)", "Restart all members", "Uncordon")
 COMMANDS = [*(Command(title, "", print) for title in CHANGES), ViewCommand("Rollout status", "", print)]
 
@@ -22,7 +24,6 @@ async def type_command(pilot, word):
     await pilot.pause()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("start", ["3", "H"])
 async def test_words_lead_to_their_pane_from_any_screen(world, session, start):
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
@@ -35,7 +36,6 @@ async def test_words_lead_to_their_pane_from_any_screen(world, session, start):
             assert main.query_one(f"#{name}") in main.focused.ancestors
 
 
-@pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(("word", "screen"), [("ctx", "Contexts"), ("ns", "Form"), ("pdb", "Details")])
 async def test_words_open_their_screen(world, session, word, screen):
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
@@ -46,7 +46,6 @@ async def test_words_open_their_screen(world, session, word, screen):
         assert pilot.app.screen is get_main_screen(pilot)
 
 
-@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize(
     ("name", "target"),
     [("kafka", ("kafka", False)), ("a_b", None), ("*", (None, True))],
@@ -85,6 +84,7 @@ def test_a_change_comes_first_only_by_its_first_word():
             assert not any(command.title in CHANGES for command in rank_commands(COMMANDS, query)[:1]), query
 
 
+@pytest.mark.smoke
 async def test_member_has_keys_for_details_and_logs_and_pages_scroll(world, session):
     async with ZktuiApp(session).run_test(size=(80, 23)) as pilot:
         await wait_for_paint(pilot)

@@ -16,6 +16,8 @@ from zktui.core.interfaces.znodes import CreateMode, SetDataOp, WatchEventType
 from zktui.tui.znodes.diff import DiffScreen
 from zktui.znodes.edit.conflict import has_conflict_markers, merge_with_markers
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def memory() -> FakeSharedClient:
@@ -26,6 +28,7 @@ def memory() -> FakeSharedClient:
     return client
 
 
+@pytest.mark.smoke
 async def test_find_streams_matches_and_enter_goes_to_znode(
     world: FakeWorld, memory: FakeSharedClient, tmp_path: Path
 ) -> None:
@@ -45,6 +48,7 @@ async def test_subtree_sizes_are_listed(world: FakeWorld, memory: FakeSharedClie
         await pilot.press("escape")
 
 
+@pytest.mark.smoke
 async def test_edit_shows_diff_and_undo_restores_value(
     world: FakeWorld, memory: FakeSharedClient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -65,7 +69,6 @@ async def test_edit_shows_diff_and_undo_restores_value(
         await wait_until(lambda: memory.nodes["/app/one"].data == b"red", "the old value")
 
 
-@pytest.mark.slow
 async def test_concurrent_change_is_merged_and_never_overwritten(
     world: FakeWorld, memory: FakeSharedClient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -112,7 +115,6 @@ async def test_cancelling_diff_writes_nothing(
         assert not memory.commits
 
 
-@pytest.mark.slow
 async def test_delete_counts_znodes_and_requires_full_path(
     world: FakeWorld, memory: FakeSharedClient, tmp_path: Path
 ) -> None:
@@ -160,6 +162,7 @@ async def test_create_adds_znode_and_selects_it(world: FakeWorld, memory: FakeSh
         assert memory.nodes["/app/new"].data is None
 
 
+@pytest.mark.smoke
 async def test_read_only_mode_disables_edit_keys(world: FakeWorld, memory: FakeSharedClient, tmp_path: Path) -> None:
     session = make_shared_session(world, memory, tmp_path, read_only=True)
     async with open_znode_pane(world, session, size=(250, 20)) as (driver, pilot):
@@ -207,7 +210,6 @@ async def test_find_shows_the_match_in_a_compressed_value(world, memory, tmp_pat
         await wait_for_texts(driver, "/packed", "ßß GRÜN", "1 found")
 
 
-@pytest.mark.slow
 async def test_conflict_in_compressed_json_is_merged_as_indented_text(world, memory, tmp_path, monkeypatch):
     memory.commit_as_other_client(SetDataOp("/app/one", gzip.compress(b'{"a":1,"b":2.0}'), 0))
     theirs = zlib.compress(b'{"a":5,"b":2.0}')
@@ -252,7 +254,6 @@ async def test_review_of_one_long_line_starts_at_the_change(world, memory, tmp_p
         await wait_for_texts(driver, "- 4000,", "+ 98765,")
 
 
-@pytest.mark.sweep(keep=2)
 @pytest.mark.parametrize("editor", ["", "true"])
 @pytest.mark.parametrize("data", [b"[" + b"1," * 20_000 + b"1]", gzip.compress(b"a\n" * 20_000)], ids=["json", "gzip"])
 async def test_long_value_is_expanded_only_for_an_external_editor(world, memory, tmp_path, monkeypatch, editor, data):

@@ -14,6 +14,8 @@ from zktui.maintenance.model.outcome import UnplannedKind
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand
 from zktui.maintenance.state.run_state import QuorumObservation
 
+pytestmark = pytest.mark.slow
+
 
 async def make_broken_harness(state_dir, *, recovers=False, **world):
     """Return a cluster in which zk-0 on node-1 has been down for a while."""
@@ -68,6 +70,7 @@ async def test_next_member_is_not_evicted(tmp_path):
     assert len(list_member_evictions(harness)) == 1
 
 
+@pytest.mark.smoke
 async def test_member_that_was_up_holds_up_the_command(tmp_path):
     harness = make_work_harness(tmp_path, reboots=False)
     harness.world.never_starting.add("zk-0")

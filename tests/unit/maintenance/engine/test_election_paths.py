@@ -129,6 +129,7 @@ async def test_service_that_is_deleted_after_the_review_holds_the_member_until_i
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
+@pytest.mark.slow
 async def test_timeout_after_a_resume_does_not_clear_a_failure(tmp_path, monkeypatch):
     harness = make_harness(tmp_path)
     engine = await start_run(harness, ("node-1",), replace(FAST_OPTIONS, timeout=20))

@@ -21,6 +21,8 @@ from zktui.core.kube.objects import Taint
 from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.run import RunStatus
 
+pytestmark = pytest.mark.slow
+
 PROTECTION = "karpenter.sh/do-not-disrupt"
 TWO_WAITING = replace(EXEC, acknowledged=frozenset({"two-waiting"}))
 
@@ -53,6 +55,7 @@ async def wait_for_pending_member(harness):
     await harness.clock.advance_until(lambda: any(not pod.node for pod in harness.world.list_members()))
 
 
+@pytest.mark.smoke
 async def test_command_waits_for_the_member_while_its_old_node_is_kept(tmp_path):
     harness = make_karpenter_harness(tmp_path)
     old_node = harness.world.nodes["node-1"]

@@ -16,6 +16,8 @@ from tests.unit.maintenance.engine.work_helpers import (
 from tests.unit.maintenance.sim.fakes import FakeQuorumBoundMemberClient, make_harness
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
 
+pytestmark = pytest.mark.slow
+
 LIMIT = 60.0
 NODES = ("node-1", "node-2")
 
@@ -38,7 +40,6 @@ def after_disruptions(count):
     return lambda harness, engine: len(list_disruptions(harness)) >= count
 
 
-@pytest.mark.sweep(keep=4)
 @pytest.mark.parametrize("count", range(8))
 async def test_next_disruption_waits_beyond_every_time_limit_and_then_follows(tmp_path, count):
     """Each of the two nodes has four: its cordon, the evictions of a web pod and a member, and its command."""
@@ -58,6 +59,7 @@ async def test_next_disruption_waits_beyond_every_time_limit_and_then_follows(tm
     assert len(list_disruptions(harness)) == 8
 
 
+@pytest.mark.smoke
 async def test_announced_eviction_is_withdrawn(tmp_path):
     def is_member_announced(harness, engine):
         return engine._is_member_announced()

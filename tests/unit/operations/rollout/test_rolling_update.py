@@ -215,6 +215,7 @@ async def test_stop_leaves_remaining_members_held() -> None:
     assert sim.annotations == {HELD_ANNOTATION: "0"}
 
 
+@pytest.mark.slow
 async def test_no_member_is_restarted_while_the_user_is_asked_whether_to_stop():
     sim = RolloutSimulator()
     answered_at = sim.time + 600  # ten times the timeout
