@@ -5,10 +5,12 @@ exit.
 """
 
 import asyncio
+import inspect
 import queue
 import threading
 import time
-from collections.abc import AsyncGenerator, Callable, Coroutine
+import weakref
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from typing import Any
@@ -145,6 +147,22 @@ async def await_despite_cancellation[T](future: asyncio.Future[T]) -> T:
     if cancelled is not None:
         raise cancelled
     return future.result()
+
+
+def own_coroutines[T](owner: Coroutine[Any, Any, T], *nested: Awaitable[object]) -> Coroutine[Any, Any, T]:
+    """Return `owner`, which awaits `nested`. If it is discarded before it has started them, they are closed.
+
+    A task that is cancelled before its first step runs none of its code, so it cannot close them itself. Python would
+    then warn on the terminal that they were never awaited.
+    """
+    weakref.finalize(owner, _close_unstarted, nested)
+    return owner
+
+
+def _close_unstarted(awaitables: tuple[Awaitable[object], ...]) -> None:
+    for awaitable in awaitables:
+        if inspect.iscoroutine(awaitable) and inspect.getcoroutinestate(awaitable) == inspect.CORO_CREATED:
+            awaitable.close()
 
 
 def report_handled_error(error: Exception, operation: str) -> str:

@@ -1,7 +1,7 @@
 """The immutable snapshot that is read for one decision. Each observation in it records when it was requested."""
 
 import asyncio
-from collections.abc import Awaitable, Hashable, Iterable, Mapping
+from collections.abc import Awaitable, Coroutine, Hashable, Iterable, Mapping
 from typing import Generic, TypeVar
 
 from msgspec import Struct
@@ -40,6 +40,7 @@ from zktui.core.zookeeper.types import (
     MemberStorage,
     ServerMode,
 )
+from zktui.util.concurrency import own_coroutines
 from zktui.util.structs import replace
 
 T_co = TypeVar("T_co", covariant=True)
@@ -90,13 +91,19 @@ def to_observation[T](reply: Reply[T], subject: str) -> Observation[T]:
             )
 
 
-async def observe[T](reply: Awaitable[Reply[T]], subject: str) -> Observation[T]:
-    return to_observation(await reply, subject)
+def observe[T](reply: Awaitable[Reply[T]], subject: str) -> Coroutine[None, None, Observation[T]]:
+    async def convert() -> Observation[T]:
+        return to_observation(await reply, subject)
+
+    return own_coroutines(convert(), reply)
 
 
-async def gather_by_key[K: Hashable, T](reads: Mapping[K, Awaitable[T]]) -> dict[K, T]:
-    values = await asyncio.gather(*reads.values())
-    return dict(zip(reads.keys(), values, strict=True))
+def gather_by_key[K: Hashable, T](reads: Mapping[K, Awaitable[T]]) -> Coroutine[None, None, dict[K, T]]:
+    async def gather() -> dict[K, T]:
+        values = await asyncio.gather(*reads.values())
+        return dict(zip(reads.keys(), values, strict=True))
+
+    return own_coroutines(gather(), *reads.values())
 
 
 Pods = tuple[Pod, ...]
