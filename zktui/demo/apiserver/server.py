@@ -226,7 +226,10 @@ class ApiServer:
         if info.verb not in ("get", "create"):
             raise errors.new_method_not_allowed()
         pod = self._store.get("pods", info.namespace, info.name)
-        return await stream_handler(request, info, pod, self._runtime)
+        try:
+            return await stream_handler(request, info, pod, self._runtime)
+        except ConnectionResetError:  # The client has left, which aiohttp would report with a traceback.
+            return web.Response()
 
     def _serve_non_resource(self, request: web.Request) -> web.Response:
         """Serve the discovery, OpenAPI, version and health endpoints."""

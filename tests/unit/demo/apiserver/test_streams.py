@@ -186,6 +186,18 @@ async def test_client_disconnect_closes_pod_connection_immediately(
     server.close()
 
 
+@pytest.mark.parametrize("path", ["portforward?ports=2181", "exec?command=echo&stdout=true"])
+async def test_client_that_leaves_during_the_upgrade_is_no_error(http, server, caplog, path):
+    async def disconnect(info, request):
+        request.transport.close()
+
+    server.request_hooks.append(disconnect)
+    with pytest.raises(aiohttp.ClientConnectionError):
+        await http.ws_connect(f"{POD}/{path}", protocols=("v4.channel.k8s.io",))
+
+    assert caplog.messages == []
+
+
 async def test_each_forwarded_port_has_own_channels(http: aiohttp.ClientSession, echo_port: int) -> None:
     query = f"ports={echo_port}&ports={echo_port}"
     async with http.ws_connect(f"{POD}/portforward?{query}", protocols=("v4.channel.k8s.io",)) as socket:
