@@ -110,6 +110,7 @@ class LatencyProxy:
         return self._socket.port
 
     async def _shut_down(self) -> None:
+        await self._socket.stop_accepting()
         self._listener.close()
         for task in self._tasks:
             task.cancel()

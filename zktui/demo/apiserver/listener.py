@@ -27,6 +27,15 @@ class TrackingListener(socket.socket):
         self._connections.add(connection)
         return connection, address
 
+    async def stop_accepting(self) -> None:
+        """Accept no more connections. Call this before the asyncio server is closed.
+
+        asyncio creates a connection's transport one loop iteration after it has accepted it. If the server is closed in
+        between, that fails, and nothing closes the connection.
+        """
+        asyncio.get_running_loop().remove_reader(self)
+        await asyncio.sleep(0)
+
     async def close_connections(self) -> None:
         """Shut down every accepted connection, and wait until the event loop has closed it."""
         for connection in self._connections:

@@ -91,6 +91,7 @@ class ApiServer:
         if self._runner is None or self._listener is None:
             return
         runner = self._runner
+        await self._listener.stop_accepting()
         self._runner = None
         open_transports = [connection.transport for connection in runner.server.connections] if runner.server else []
         await runner.cleanup()

@@ -1,6 +1,9 @@
 """Tests of the HTTPS API: authentication, discovery, lists, writes, deletions, access reviews and errors."""
 
 import asyncio
+import gc
+import socket
+import warnings
 from typing import Any
 
 import aiohttp
@@ -396,3 +399,16 @@ async def test_stop_closes_connection_during_tls_handshake(server: ApiServer, ap
         assert await asyncio.wait_for(reader.read(), 5) == b""
     finally:
         writer.close()
+
+
+@pytest.mark.parametrize("iterations", range(5))
+async def test_stop_closes_connection_that_was_just_accepted(server: ApiServer, iterations: int) -> None:
+    """asyncio accepts a connection in one iteration of its loop, and creates the transport in a later one."""
+    with socket.create_connection(("127.0.0.1", int(server.url.rpartition(":")[2]))):
+        for _ in range(iterations):
+            await asyncio.sleep(0)
+        await server.stop()
+
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        gc.collect()
+    assert [str(warning.message) for warning in caught] == []
