@@ -6,11 +6,13 @@ from collections import defaultdict
 from contextlib import ExitStack, closing
 
 import pytest
+from kazoo.client import KazooClient
 
 from tests.bench import tools
 from tests.bench.costs import measure_idle
 from tests.bench.screen import make_failure_check, wait_for_stable_quorum
 from tests.bench.terminal import TerminalProgram
+from tests.deadline import DEADLINE
 from tests.release import build_import_env
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import wait_for
@@ -33,6 +35,22 @@ def list_uids(api):
     return [pod["metadata"]["uid"] for pod in api.get(PODS)["items"]]
 
 
+def get_pod_ip(api, pod):
+    return api.get(f"{PODS}/{pod}")["status"]["podIP"]
+
+
+def delete_leftover_znodes(host):
+    """A client cannot delete its znode once its pod is replaced, and later benchmarks browse the same tree."""
+    with closing(KazooClient(host)) as client:
+        client.start(DEADLINE)
+        try:
+            for name in client.get_children("/"):
+                if name.startswith(("read-", "write-")):
+                    client.delete(f"/{name}")
+        finally:
+            client.stop()
+
+
 @pytest.fixture
 def api(small_cluster):
     with closing(RawApiClient(small_cluster.kubeconfig)) as client:
@@ -43,10 +61,11 @@ def api(small_cluster):
 def steady_load(api):
     with ExitStack() as clients:
         for pod in ("zk-0", "zk-1", "zk-2"):
-            host = api.get(f"{PODS}/{pod}")["status"]["podIP"]
+            host = get_pod_ip(api, pod)
             clients.enter_context(SteadyClient(host, f"/read-{pod}", READ_RATE))
             clients.enter_context(SteadyClient(host, f"/write-{pod}", WRITE_RATE, writes=True))
         yield
+    delete_leftover_znodes(get_pod_ip(api, "zk-0"))
 
 
 def test_cpu_under_load(small_cluster, other_tools, sources, baseline, page):
