@@ -30,6 +30,11 @@ QUIET_LOGBACK_CONFIG = '<configuration><root level="OFF"/></configuration>'
 FULL_JIT_OPTION = "-XX:TieredStopAtLevel=4"
 """The JVM's default, as in production. The servers of the other tests lower it to start sooner."""
 MAX_MEMORY_MB = 300
+REMOVED_MODULES = {
+    "sre_constants.py": "from re import error\n",
+    "distutils/util.py": "def strtobool(text):\n    return text.lower() in ('y', 'yes', 't', 'true', 'on', '1')\n",
+}
+"""Replacements for the modules that zk-shell imports and Python has removed, so that both tools run on one Python."""
 
 
 @pytest.fixture(scope="module")
@@ -64,6 +69,11 @@ def zk_shell(tmp_path_factory: pytest.TempPathFactory) -> str:
     folder, uv = tmp_path_factory.mktemp("zk-shell") / "venv", [sys.executable, "-m", "uv", "-q"]
     subprocess.run([*uv, "venv", "-p", sys.executable, folder], check=True)
     subprocess.run([*uv, "pip", "install", "--compile", "-p", folder, "zk-shell==1.3.4"], check=True)
+    (site_packages,) = folder.glob("lib/python*/site-packages")
+    for name, source in REMOVED_MODULES.items():
+        path = site_packages / name
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(source)
     return str(folder / "bin" / "zk-shell")
 
 
