@@ -190,8 +190,8 @@ python -m tests.e2e.measure --shape ours --way reboot
 The [real cluster](../tests/e2e/README.md) has four nodes, three members of ZooKeeper 3.9, and a PDB with
 `maxUnavailable: 1`. Each node is drained and uncordoned once, with a reboot in between only where the method says so.
 The methods without reboots run in turn. The loop drains the nodes in name order, and obeys the PDB. Everything runs on
-one machine with two cores, so compare the rows of a table, not the absolute times. A cell shows the median, and the
-worst value in parentheses if it differs.
+two cores, whose speed varies from one command to the next, so compare the methods that run in turn, not the absolute
+times. A cell shows the median, and the worst value in parentheses if it differs.
 
 The nodes also run [48 other pods](../tests/e2e/busy_cluster.py), which are created again for each run. Twelve belong to
 DaemonSets, and the rest to six Deployments and a StatefulSet. Four of these workloads have a PDB, and one takes 15 s to
