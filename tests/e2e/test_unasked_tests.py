@@ -48,6 +48,10 @@ class OwnEnsemble:
         command = [sys.executable, "-m", "zktui", "-n", NAMESPACE, *arguments, "--debug-log", str(self._log)]
         return closing(Terminal(command, self._cluster.build_env(), self._folder, columns=200))
 
+    def run_status_on_a_terminal(self):
+        with self.open("status") as terminal:
+            return terminal.wait_for_text("EXIT-CODE")
+
     def has_read_a_cgroup(self):
         """Every round begins with that. The log has no commands, but grep fails for the other version's files."""
         return re.search(r"exec in \S+ -> exit code 2 ", self._log.read_text()) is not None
@@ -145,9 +149,19 @@ def test_cut_path_of_one_member_and_then_of_all(ensemble):
             for name in set(MEMBERS) - {follower}:
                 faults.enter_context(ensemble.drop_packets(name, PEER_TRAFFIC))
             ui.wait_for_text("the path between zk-0, zk-1 and zk-2 is cut", deadline=CLUSTER_DEADLINE)
-            with ensemble.open("status") as terminal:
-                terminal.wait_for_text("is cut")
         ui.wait_for_text("quorum 3/3", without="is cut", deadline=CLUSTER_DEADLINE)
+
+
+def test_status_on_a_terminal_names_a_cut_path(ensemble):
+    """`status` abandons its tests after 5 s, which six execs can exceed on two cores. An open UI makes that likely."""
+    with ExitStack() as faults:
+        for name in MEMBERS:
+            faults.enter_context(ensemble.drop_packets(name, PEER_TRAFFIC))
+        ensemble.kubectl("wait", "--for=condition=Ready=false", "--timeout=90s", "pod", *MEMBERS)
+        time.sleep(PATIENCE_SECONDS)
+
+        cut = "the path between zk-0, zk-1 and zk-2 is cut"
+        wait_for("status to name the cut path", lambda: cut in ensemble.run_status_on_a_terminal())
 
 
 @pytest.mark.weekly
