@@ -8,7 +8,7 @@ from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.latency_proxy import LatencyProxy
 
 
-@pytest.mark.parametrize("round_trip", [0.4, 0.8])
+@pytest.mark.parametrize("round_trip", [0.4, 0.7, 0.8])
 def test_status_sees_quorum_despite_high_latency(cluster: ScenarioCluster, folder: Path, round_trip: float) -> None:
     with LatencyProxy(cluster.kubeconfig, folder / "proxy", round_trip) as proxy:
         result = cluster.zktui("status", "-o", "json", KUBECONFIG=str(proxy.kubeconfig))

@@ -76,6 +76,15 @@ class _DialFailure(Struct, frozen=True):
 
 
 @dataclass(eq=False)
+class _Request:
+    """A request that waits for a connection."""
+
+    deadline: float
+    wait_for_dial: bool
+    fresh: bool
+
+
+@dataclass(eq=False)
 class _PortState:
     """The connections and dial statistics for one port of one pod. Guarded by the pool's lock."""
 
@@ -83,7 +92,8 @@ class _PortState:
     dials: dict[int, float] = field(default_factory=dict[int, float])
     """The start time of each dial in progress, by dial number."""
     last_dial_number: int = 0
-    waiting: int = 0
+    waiting: list[_Request] = field(default_factory=list[_Request])
+    """The requests in the order of their arrival."""
     dial_time: float = math.nan
     """The moving average of the dial time in seconds, or NaN before the first dial."""
     requested_at: float = -math.inf
@@ -112,7 +122,7 @@ class _PortState:
         """Return how many dials to start now. At most `max_spares` connections are for future requests."""
         hedge_delay = max(_HEDGE_DELAY, 2 * self.dial_time) if self.has_dialed else _INITIAL_HEDGE_DELAY
         active = sum(1 for started_at in self.dials.values() if now - started_at < hedge_delay)
-        wanted = self.waiting + min(max_spares, self.count_spares_needed(now))
+        wanted = len(self.waiting) + min(max_spares, self.count_spares_needed(now))
         missing = wanted - len(self.spares) - active
         return max(0, min(missing, MAX_CONCURRENT_DIALS - len(self.dials)))
 
@@ -191,13 +201,12 @@ class PredialPool:
             state = self._record_request(pod, port, started_at)
             if fresh:
                 state.close_spares()
-            state.waiting += 1
+            request = _Request(deadline=started_at + timeout, wait_for_dial=wait_for_dial, fresh=fresh)
+            state.waiting.append(request)
             try:
-                connection = self._wait_for_connection(
-                    pod, port, state, deadline=started_at + timeout, wait_for_dial=wait_for_dial, fresh=fresh
-                )
+                connection = self._wait_for_connection(pod, port, state, request)
             finally:
-                state.waiting -= 1
+                state.waiting.remove(request)
             self._start_dials(pod, port, state)
         return connection
 
@@ -296,31 +305,32 @@ class PredialPool:
         state.record_request(now)
         return state
 
-    def _wait_for_connection(
-        self, pod: PodKey, port: int, state: _PortState, *, deadline: float, wait_for_dial: bool, fresh: bool
-    ) -> PooledConnection:
+    def _wait_for_connection(self, pod: PodKey, port: int, state: _PortState, request: _Request) -> PooledConnection:
         started_at = self._now()
         previous_dial = state.last_dial_number
         predialed = True
         while True:
             if self._closed:
                 raise DialError("zktui is shutting down")
-            if (sock := self._take_spare(state)) is not None:
+            if (sock := self._take_spare(state, request)) is not None:
                 return PooledConnection(sock, predialed)
             if state.last_failure is not None and state.last_failure.dial_number > previous_dial:
                 raise state.last_failure.error
 
             self._start_dials(pod, port, state)
-            dial_deadline = started_at + self._get_dial_wait(state, wait_for_dial, fresh)
-            remaining = max(deadline, dial_deadline) - self._now()
+            dial_deadline = started_at + self._get_dial_wait(state, request.wait_for_dial, request.fresh)
+            remaining = max(request.deadline, dial_deadline) - self._now()
             if remaining <= 0:
                 raise DialError(f"connecting timed out after {self._now() - started_at:.1f}s") from TimeoutError()
             self._changed.wait(min(remaining, _RECHECK_INTERVAL))
             predialed = False
 
-    def _take_spare(self, state: _PortState) -> socket.socket | None:
-        """Return the oldest spare connection that is still usable, and close those before it."""
-        while state.spares:
+    def _take_spare(self, state: _PortState, request: _Request) -> socket.socket | None:
+        """Return the oldest spare connection that is still usable, and close those before it.
+
+        One connection is left for each earlier request, whose time would not suffice for another dial.
+        """
+        while len(state.spares) > state.waiting.index(request):
             spare = state.spares.popleft()
             self._changed.notify_all()  # Wake the thread that holds this spare.
             if self._now() - spare.opened_at < MAX_IDLE_SECONDS and not _is_closed_by_peer(spare.sock):

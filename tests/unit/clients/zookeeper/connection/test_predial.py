@@ -3,6 +3,8 @@
 import socket
 import threading
 from collections.abc import Iterator
+from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
+from contextlib import closing
 
 import pytest
 
@@ -39,6 +41,20 @@ class SlowDialer:
         client_sock, server_sock = socket.socketpair()
         self.server_socks.append(server_sock)
         return client_sock
+
+
+class MeteredDialer:
+    """A Dialer that finishes one dial for each permit."""
+
+    def __init__(self, dialer):
+        self.dialer = dialer
+        self.permits = threading.Semaphore(0)
+        self.started = []
+
+    def dial(self, pod, port, timeout):
+        self.started.append(pod)
+        assert self.permits.acquire(timeout=DEADLINE)
+        return self.dialer.dial(pod, port, timeout)
 
 
 @pytest.fixture
@@ -120,6 +136,24 @@ def test_dial_outlives_timed_out_request(
     connection = pool.acquire(POD_KEY, 2181, 0.0)
     assert connection.predialed
     connection.sock.close()
+
+
+def test_requests_get_connections_in_the_order_of_their_arrival(dialer, clock, monkeypatch):
+    monkeypatch.setattr(predial, "_RECHECK_INTERVAL", 0.001)  # so that the threads wake in any order
+    dialer.latency = 0.0
+    metered = MeteredDialer(dialer)
+    with ThreadPoolExecutor(predial.MAX_CONCURRENT_DIALS) as threads, closing(PredialPool(metered, clock)) as pool:
+        requests = []
+        for _ in range(predial.MAX_CONCURRENT_DIALS):
+            requests.append(threads.submit(pool.dial, POD_KEY, 2181, 1.5))
+            block_until(lambda: len(metered.started) == len(requests))
+
+        while requests:
+            metered.permits.release()
+            served, _ = wait(requests, DEADLINE, return_when=FIRST_COMPLETED)
+            earliest = requests.pop(0)
+            assert served == {earliest}
+            earliest.result().close()
 
 
 def test_closed_or_expired_connection_is_not_used(pool: PredialPool, dialer: SlowDialer, clock: FakeClock) -> None:
