@@ -430,7 +430,10 @@ def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
     is_recent = state.snapshot is not None and ctx.now - state.snapshot.at <= SNAPSHOT_REUSE_WINDOW
     # The uncordon step applies its own rule to the age of the node's data.
     reusable = run.node.step is NodeStep.UNCORDON or (is_recent and run.node.step in _SNAPSHOT_REUSE_STEPS)
-    if isinstance(event.change, UpdateLease) and _holds_all_leases(ctx) and reusable:
+    if not (isinstance(event.change, UpdateLease) and _holds_all_leases(ctx) and reusable):
+        return
+    # A time limit may have passed since the snapshot. The node's step would then end the run with the node cordoned.
+    if not give_back.advance_give_back(ctx, has_leases=True):
         node_steps.advance_node(ctx, has_leases=True)
 
 

@@ -20,6 +20,7 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.kube.objects import Taint
 from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.run import RunStatus
+from zktui.maintenance.state.lease import RENEW_INTERVAL
 
 pytestmark = pytest.mark.slow
 
@@ -102,15 +103,16 @@ async def test_node_is_given_back_if_no_new_one_joins(tmp_path, timeout, limit):
     assert harness.world.find_pod("zk-0").joined
 
 
-async def test_resumed_run_still_waits_and_gives_the_node_back(tmp_path):
+@pytest.mark.parametrize("timeout", [0, 45, RENEW_INTERVAL], ids=["default", "between-renewals", "during-a-renewal"])
+async def test_resumed_run_still_waits_and_gives_the_node_back(tmp_path, timeout):
     harness = make_karpenter_harness(tmp_path)
     engine = await start_run(harness, ("node-1",), REPLACE)
     await wait_for_pending_member(harness)
     await kill_run(harness, engine)
 
-    await resume_by_id(harness, engine.run.id)
+    await resume_by_id(harness, engine.run.id, timeout=timeout)
     run = await wait_for_run_end(harness, 700)
-    assert run.reason_code == "node-given-back"
+    assert (run.reason_code, run.cordoned) == ("node-given-back", ())
     assert not list_started(harness)
 
 
