@@ -19,12 +19,14 @@ from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import FAST_HEARTBEAT, ScenarioCluster, wait_for
 from tests.scenarios.node_work import is_cordoned, read_state, uncordon
 from tests.scenarios.terminal import Terminal
-from tests.scenarios.waits import LEASE_PATH, STATEFUL_SET_PATH, wait_for_healthy
+from tests.scenarios.waits import LEASE_PATH, STATEFUL_SET_PATH, read_nodes, wait_for_healthy, wait_for_serving
 from tests.tour.driver import answer_prompt, press_and_wait, run_palette_command, start_tour
 from zktui import __version__
 
 ZKTUI = (sys.executable, "-m", "zktui")
 WORK = ("--exec", "./patch-node.sh {node}", "--until", "rebooted")
+REPLACEMENT = ("--exec", "./replace-node.sh {node}", "--until", "replaced")
+KARPENTER_LABEL = "karpenter.sh/nodepool"
 SCRIPT = """#!/bin/sh
 echo "upgrading $1"; echo "warning: 2 packages were kept back" >&2
 [ -e full ] && { echo "error: no space left on device" >&2; exit 7; }
@@ -152,12 +154,33 @@ class Recorder:
             self.save_object("pods-batch-killed", "pods", "--all-namespaces", f"--field-selector=spec.nodeName={node}")
             self.run("resume", "--yes")
 
+    def record_wait_for_new_node(self):
+        """Kill a run while its member waits for a new node. None joins, so the resumed run gives the node back."""
+        node = self.list_follower_nodes()[0]
+        member_nodes = {member["node"] for member in self.cluster.read_ensemble()["members"]}
+        (empty_node,) = read_nodes(self.cluster).keys() - member_nodes
+        self.cluster.kubectl("cordon", empty_node)
+        self.cluster.kubectl("label", "node", node, f"{KARPENTER_LABEL}=default")
+        with self.start("maintain", node, *REPLACEMENT):
+            wait_for("the Pending member", lambda: " is Pending" in read_state(self.api).get("message", ""))
+        self.save_run("new-node-killed", "node-new-node-killed")
+        self.run("resume", "--yes", "--timeout", "10s", code=3)
+        self.save_lease("new-node-given-back")
+        self.cluster.kubectl("label", "node", node, f"{KARPENTER_LABEL}-")
+        wait_for_serving(self.cluster)
+        self.cluster.kubectl("uncordon", empty_node)
+
     def record_replacement(self):
         """Kill a run that replaces two nodes, during the command for the first."""
         self.write_script("replace-node.sh", self.cluster.get_replace_command())
-        work = ("--exec", "./replace-node.sh {node}", "--until", "replaced")
-        self.record_killed_command("replace-killed", *self.list_follower_nodes(), *work, "--no-cordon-ahead")
+        self.record_killed_command("replace-killed", *self.list_follower_nodes(), *REPLACEMENT, "--no-cordon-ahead")
         self.save_lease("replace-finished")
+
+    def record_restart(self):
+        with self.start("restart", self.cluster.find_member("follower")["pod"]) as process:
+            wait_for("the restart", lambda: "(restart " in self.api.get(LEASE_PATH)["spec"].get("holderIdentity", ""))
+            self.save_lease("restart")
+            assert process.wait(CLUSTER_DEADLINE) == 0
 
     def record_drills_and_rollout(self):
         self.run("drill", "process", self.cluster.find_member("follower")["pod"], "--yes")
@@ -243,8 +266,10 @@ def main():
             recorder.record_other_pods()
             recorder.record_killed_batch()
             recorder.record_drills_and_rollout()
+            recorder.record_restart()
             recorder.record_znodes()
             recorder.record_ui()
+            recorder.record_wait_for_new_node()
             recorder.record_replacement()
         finally:
             cluster.stop()
