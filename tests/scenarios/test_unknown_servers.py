@@ -4,6 +4,7 @@ import copy
 import threading
 from collections.abc import Generator
 from dataclasses import dataclass, field
+from http import HTTPStatus
 from typing import Any
 
 import pytest
@@ -47,7 +48,10 @@ class FakePodSetOperator:
         if node:
             spec["nodeName"] = node
         metadata = {"name": name, "namespace": NAMESPACE, "labels": {"set": "my-zk"}, "ownerReferences": [OWNER]}
-        self.api.create(PODS_PATH, {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
+        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+        response = self.api.send("POST", PODS_PATH, pod)
+        # The demo cluster recreates the pods of a custom set by itself, and may have been faster.
+        assert response.code in (HTTPStatus.CREATED, HTTPStatus.CONFLICT), response
 
     def is_all_ready(self) -> bool:
         return sum(self._is_serving(pod) for pod in self.list_pods()) == len(POD_NAMES)
