@@ -1,12 +1,14 @@
 """Watch a healthy ensemble under changing load, and list every problem that zktui names."""
 
 import json
+import os
 import random
 import re
 import sys
 import time
 from collections import Counter
 from contextlib import ExitStack, closing, contextmanager
+from unittest import mock
 
 from kazoo.client import KazooClient
 
@@ -23,6 +25,8 @@ from zktui.operations.checks.rules.health import SIGNAL_CHECKS
 
 SLOW_ROUND_TRIP = 0.3
 SLOW_BITS_PER_SECOND = 1e6
+LARGER_HEAP = {"_JAVA_OPTIONS": "-Xms512m -Xmx512m"}
+"""The manifest's heap. A server keeps its last 500 transactions in memory, and large multis fill the demo's heap."""
 PHASE_SECONDS = (20, 60)
 CHECK_CODES = {"sanity.data", *(check.code for check in SIGNAL_CHECKS)}
 PROBLEM_PATTERN = re.compile(
@@ -157,7 +161,8 @@ def deploy_ensemble(cluster):
 
 def run_silence(folder, seconds, seed):
     """Return what was done, and the alarms."""
-    cluster = ScenarioCluster(folder, 4, 0)
+    with mock.patch.dict(os.environ, LARGER_HEAP):
+        cluster = ScenarioCluster(folder, 4, 0)
     test = SilenceTest(cluster, seed)
     with ExitStack() as stack:
         stack.callback(cluster.stop)
