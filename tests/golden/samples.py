@@ -15,6 +15,7 @@ V0_3 = STORED / "0.3.0"
 V0_4 = STORED / "0.4.0"
 V0_5 = STORED / "0.5.0"
 V0_6 = STORED / "0.6.0"
+V0_7 = STORED / "0.7.0"
 STORED_CLUSTER = ClusterContext("zktui-demo", "", "https://cluster.example:6443", "", "default")
 """The cluster on which the stored files were written."""
 

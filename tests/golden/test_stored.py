@@ -20,6 +20,7 @@ from tests.golden.samples import (
     V0_4,
     V0_5,
     V0_6,
+    V0_7,
     is_own_node_event,
     read_object,
     read_unfinished_drill,
@@ -62,6 +63,7 @@ UNDONE_EDITS = (
     "20261231-164728",
     "20270102-002745",
     "20270104-153649",
+    "20270109-101246",
 )
 JOURNALS = [
     file
@@ -69,7 +71,7 @@ JOURNALS = [
     if ".report" not in file.name and file.parent.name not in ("exports", "znodes")
 ]
 for_each_release = pytest.mark.parametrize(
-    "release", [V0_1, V0_2, V0_3, V0_4, V0_5, V0_6], ids=lambda release: release.name
+    "release", [V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7], ids=lambda release: release.name
 )
 
 
@@ -108,6 +110,7 @@ def assert_record_is_read(stored):
             "ensemble": record.ensembles.index(pod.ensemble) if pod.member else None,
             "successor": pod.successor and pod.successor.uid,
             "on": pod.successor_node,
+            "newNode": pod.awaits_new_node,
             "zxid": pod.watermark and pod.watermark.zxid,
             "znodes": pod.watermark and pod.watermark.znodes,
         }
@@ -199,7 +202,7 @@ def assert_record_is_read(stored):
     assert restrict(actual, stored) == {key: value for key, value in stored.items() if key != "v"}
 
 
-@for_each_file(JOURNALS, 131)
+@for_each_file(JOURNALS, 165)
 def test_journal(file):
     events = read_journal(file)
     assert list(map(to_json, events)) == load(file)
@@ -288,6 +291,25 @@ def locate_printed_report(release, run, name):
         locate_printed_report(V0_6, "20270104-153320-0118", "agents-killed"),
         locate_printed_report(V0_6, "20270104-153411-7e65", "batch-killed"),
         locate_printed_report(V0_6, "20270104-153700-cc17", "replace-killed"),
+        locate_saved_report(V0_7, "20270109-100451-076f", "leader"),
+        locate_saved_report(V0_7, "20270109-100521-12aa", "finished"),
+        locate_saved_report(V0_7, "20270109-100551-bfbe", "resumed"),
+        locate_saved_report(V0_7, "20270109-100624-11f3", "exec-resumed"),
+        locate_saved_report(V0_7, "20270109-100653-8e38", "exec-aborted"),
+        locate_saved_report(V0_7, "20270109-100746-1c3e", "checks-resumed"),
+        locate_saved_report(V0_7, "20270109-100818-20dc", "agents-resumed"),
+        locate_saved_report(V0_7, "20270109-100913-1ceb", "batch-resumed"),
+        locate_saved_report(V0_7, "20270109-101302-2a1a", "new-node-resumed"),
+        locate_saved_report(V0_7, "20270109-101330-cc37", "replace-resumed"),
+        locate_printed_report(V0_7, "20270109-100551-bfbe", "unfinished"),
+        locate_printed_report(V0_7, "20270109-100624-11f3", "exec-killed"),
+        locate_printed_report(V0_7, "20270109-100653-8e38", "exec-failed"),
+        locate_printed_report(V0_7, "20270109-100716-1a5a", "exec-stopped"),
+        locate_printed_report(V0_7, "20270109-100746-1c3e", "checks-killed"),
+        locate_printed_report(V0_7, "20270109-100818-20dc", "agents-killed"),
+        locate_printed_report(V0_7, "20270109-100913-1ceb", "batch-killed"),
+        locate_printed_report(V0_7, "20270109-101302-2a1a", "new-node-killed"),
+        locate_printed_report(V0_7, "20270109-101330-cc37", "replace-killed"),
     ],
 )
 def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsys):
@@ -307,7 +329,7 @@ def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsy
     assert print_report("text").splitlines()[0] == report.with_suffix(".md").read_text("utf-8").splitlines()[0]
 
 
-@for_each_file(STORED.rglob("lease-*.json"), 68)
+@for_each_file(STORED.rglob("lease-*.json"), 86)
 def test_lease(file):
     (stored,) = load(file)
     del stored["metadata"]["creationTimestamp"]  # The API server owns it.
@@ -315,11 +337,15 @@ def test_lease(file):
     lease = read_object(LEASES, file)
     assert encode_lease(lease) == stored
     assert_record_is_read(json.loads(lease.annotations[STATE_ANNOTATION]))
-    kinds = {"lease-drill": OperationKind.DRILL, "lease-rollout": OperationKind.ROLLOUT}
+    kinds = {
+        "lease-drill": OperationKind.DRILL,
+        "lease-restart": OperationKind.RESTART,
+        "lease-rollout": OperationKind.ROLLOUT,
+    }
     assert parse_operation_kind(lease.holder) is kinds.get(file.stem)
 
 
-@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5, V0_6], ids=lambda release: release.name)
+@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5, V0_6, V0_7], ids=lambda release: release.name)
 def test_lease_history(release):
     lease = read_object(LEASES, release / "cluster/lease-checks-killed.json")
     stored = json.loads(lease.annotations[HISTORY_ANNOTATION])
@@ -356,6 +382,14 @@ def test_lease_history(release):
         ("0.6.0/cluster/node-agents-killed.json", "20270104-153320-0118", True),
         ("0.6.0/cluster/node-batch-killed.json", "20270104-153411-7e65", False),
         ("0.6.0/cluster/node-replace-killed.json", "20270104-153700-cc17", False),
+        ("0.7.0/cluster/node-cordoned.json", "20270109-100551-bfbe", True),
+        ("0.7.0/cluster/node-exec-killed.json", "20270109-100624-11f3", True),
+        ("0.7.0/cluster/node-exec-failed.json", "20270109-100653-8e38", False),
+        ("0.7.0/cluster/node-checks-killed.json", "20270109-100746-1c3e", True),
+        ("0.7.0/cluster/node-agents-killed.json", "20270109-100818-20dc", True),
+        ("0.7.0/cluster/node-batch-killed.json", "20270109-100913-1ceb", False),
+        ("0.7.0/cluster/node-new-node-killed.json", "20270109-101302-2a1a", True),
+        ("0.7.0/cluster/node-replace-killed.json", "20270109-101330-cc37", False),
     ],
 )
 def test_cordoned_node(file, run, keep_node):
@@ -398,14 +432,14 @@ def test_storage_drill(release, tmp_path):
     assert list_unfinished_drills(release / STATE, STORED_CLUSTER) == ()
 
 
-@for_each_file([*RELEASED_DIR.glob("exports/*"), *STORED.glob("*/exports/*")], 8)
+@for_each_file([*RELEASED_DIR.glob("exports/*"), *STORED.glob("*/exports/*")], 9)
 def test_znode_export(file):
     _header, *stored, _end = load(file)
     with load_export(str(file)) as records:
         assert [encode_record(records.get(row["path"])) for row in stored] == stored
 
 
-@for_each_file([*RELEASED_DIR.glob("znodes/*.jsonl"), *STORED.rglob("znodes/*.jsonl")], 46)
+@for_each_file([*RELEASED_DIR.glob("znodes/*.jsonl"), *STORED.rglob("znodes/*.jsonl")], 52)
 def test_znode_undo_file(file):
     header, *rows = load(file)
     (backup,) = (backup for backup in list_backups(file.parents[1]) if backup.file == file)
@@ -443,8 +477,16 @@ def test_configuration(release):
 
 @pytest.mark.parametrize(
     ("release", "bookmark", "lesson"),
-    [(V0_1, "/aaa", 2), (V0_2, "/app", 3), (V0_3, "/app", 1), (V0_4, "/app", 1), (V0_5, "/app", 1), (V0_6, "/app", 1)],
-    ids=[V0_1.name, V0_2.name, V0_3.name, V0_4.name, V0_5.name, V0_6.name],
+    [
+        (V0_1, "/aaa", 2),
+        (V0_2, "/app", 3),
+        (V0_3, "/app", 1),
+        (V0_4, "/app", 1),
+        (V0_5, "/app", 1),
+        (V0_6, "/app", 1),
+        (V0_7, "/app", 1),
+    ],
+    ids=[V0_1.name, V0_2.name, V0_3.name, V0_4.name, V0_5.name, V0_6.name, V0_7.name],
 )
 async def test_bookmarks_theme_and_lesson(release, bookmark, lesson, tmp_path):
     folder = shutil.copytree(release / STATE, tmp_path / "zktui")

@@ -6,7 +6,7 @@ import shutil
 import pytest
 from msgspec.structs import replace
 
-from tests.golden.samples import STORED_CLUSTER, V0_2, V0_3, V0_4, V0_5, V0_6, read_object
+from tests.golden.samples import STORED_CLUSTER, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, read_object
 from tests.unit.maintenance.engine.helpers import wait_for_run_end
 from tests.unit.maintenance.engine.work_helpers import (
     advance_time,
@@ -15,6 +15,7 @@ from tests.unit.maintenance.engine.work_helpers import (
     make_work_harness,
     read_record,
     resume_by_id,
+    wait_for_command,
 )
 from tests.unit.maintenance.sim.controllers import EPOCH, SimPod
 from tests.unit.maintenance.sim.workloads import add_workload
@@ -32,8 +33,10 @@ from zktui.util.system_clock import SystemClock
 
 HOLDER = "operator@workstation/1"
 WORDING_KEYS = ("message", "next", "byHand")
-for_each_release = pytest.mark.parametrize("release", [V0_2, V0_3, V0_4, V0_5, V0_6], ids=lambda release: release.name)
-since_0_5 = pytest.mark.parametrize("release", [V0_5, V0_6], ids=lambda release: release.name)
+for_each_release = pytest.mark.parametrize(
+    "release", [V0_2, V0_3, V0_4, V0_5, V0_6, V0_7], ids=lambda release: release.name
+)
+since_0_5 = pytest.mark.parametrize("release", [V0_5, V0_6, V0_7], ids=lambda release: release.name)
 
 
 def read_stored_run(release, name):
@@ -148,7 +151,7 @@ async def test_failed_run_retries_the_stored_command(release, tmp_path, capsys):
     assert started == {(node, 2): f"./patch-node.sh {node}"}
 
 
-@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5, V0_6], ids=lambda release: release.name)
+@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5, V0_6, V0_7], ids=lambda release: release.name)
 async def test_killed_run_checks_the_workload_that_it_evicted(release, tmp_path, capsys):
     harness = restore_cluster(release, "checks-killed", tmp_path)
     _, node = read_stored_run(release, "checks-killed")
@@ -209,6 +212,24 @@ async def test_killed_replacement_runs_its_command_only_for_the_remaining_node(r
     await replace_node(first)
     run = await wait_for_run_end(harness)
     assert (run.status, list_started(harness)) == (RunStatus.DONE, [second])
+
+
+async def test_run_killed_in_the_wait_for_a_new_node_runs_its_command_after_the_member_has_rejoined(tmp_path):
+    harness = restore_cluster(V0_7, "new-node-killed", tmp_path)
+    _, node = read_stored_run(V0_7, "new-node-killed")
+    world = harness.world
+    member = world.find_pod("zk-0")
+    world.nodes[member.node].unschedulable = True
+    world.add_pod(SimPod(member.name, member.uid))
+
+    await resume(harness)
+    await advance_time(harness, 300)
+    assert (is_cordoned(harness, node), list_started(harness)) == (True, [])
+
+    world.join_node("node-9")
+    await wait_for_command(harness)
+    assert world.find_pod("zk-0").joined
+    assert (list_started(harness), world.evicted) == ([node], [])
 
 
 @for_each_release

@@ -1,0 +1,1 @@
+./patch-node.sh {node}

@@ -1,0 +1,1 @@
+./replace-node.sh {node}
