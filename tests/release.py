@@ -5,8 +5,10 @@ from pathlib import Path
 
 import pytest
 
-RELEASE = "a2f4759d"
-"""The last release, 0.6.0."""
+RELEASE = "cf2e0df0"
+"""The last release, 0.7.0."""
+RELEASE_WITHOUT_NEW_NODES = "a2f4759d"
+"""Release 0.6.0, the last that cannot wait for a new node."""
 RELEASE_WITH_EARLY_CORDONS = "ca7e9112"
 """Release 0.5.0, the last that cordons nodes before their turn."""
 RELEASE_WITHOUT_LOAD = "a029e5f4"
