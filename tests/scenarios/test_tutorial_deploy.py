@@ -132,7 +132,7 @@ def test_deploy_rejects_missing_namespace(cluster: ScenarioCluster) -> None:
         (("--name", "My Zoo"), "name 'My Zoo'"),
         (("--members", "4"), "--members: '4'"),
         (("--size", "10"), "size '10'"),
-        (("--heap", "2G"), "heap (2048 MiB)"),
+        (("--heap", "2G"), "heap (2 GiB)"),
     ],
 )
 def test_deploy_rejects_invalid_options(cluster: ScenarioCluster, options: tuple[str, ...], message: str) -> None:

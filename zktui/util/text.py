@@ -100,12 +100,16 @@ def format_duration(seconds: float) -> str:
 
 
 def format_size(size: float) -> str:
-    """Format a number of bytes in KiB, MiB or GiB."""
-    if size >= 1 << 30:
-        return f"{size / (1 << 30):.1f} GiB"
-    if size >= 1 << 20:
-        return f"{size / (1 << 20):.0f} MiB"
-    return f"{size / 1024:.0f} KiB"
+    """Format a number of bytes, such as `9,999 B`, `20 KiB`, `1.4 MiB`, `512 MiB` or `19.6 GiB`."""
+    if size < 10_000:
+        return f"{size:,.0f} B"
+    if round(size / 2**10) < 1024:
+        return f"{size / 2**10:.0f} KiB"
+    if size < 10 * 2**20:
+        return f"{size / 2**20:.1f}".removesuffix(".0") + " MiB"
+    if round(size / 2**20) < 1024:
+        return f"{size / 2**20:.0f} MiB"
+    return f"{size / 2**30:,.1f}".removesuffix(".0") + " GiB"
 
 
 def format_usage(used: int, limit: int | None) -> str:

@@ -4,7 +4,23 @@ from pathlib import Path
 
 import pytest
 
-from zktui.util.text import format_duration, format_path, sanitize, sanitize_all
+from zktui.util.text import format_duration, format_path, format_size, sanitize, sanitize_all
+
+
+@pytest.mark.parametrize(
+    ("size", "expected"),
+    [
+        (9_999, "9,999 B"),
+        (20_480, "20 KiB"),
+        (2**20 - 1, "1 MiB"),
+        (1_500_000, "1.4 MiB"),
+        (400_000_000, "381 MiB"),
+        (2**30 - 1, "1 GiB"),
+        (21_000_000_000, "19.6 GiB"),
+    ],
+)
+def test_format_size(size: int, expected: str) -> None:
+    assert format_size(size) == expected
 
 
 @pytest.mark.parametrize(

@@ -38,7 +38,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.snapshot.recreation import list_recreation_findings
 from zktui.util.structs import replace
-from zktui.util.text import format_count, format_duration, summarize_names
+from zktui.util.text import format_count, format_duration, format_size, summarize_names
 
 SNAPSHOT_BYTES_PER_SECOND = 20_000_000
 """The assumed rate at which a member receives a snapshot from the leader, for a slow network and disk."""
@@ -317,7 +317,7 @@ def _check_data_size(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) ->
         size = max((storage.snapshot_bytes for storage in inspections), default=0)
     limit = ensemble.init_limit * ensemble.tick_time / 1000
     if size / SNAPSHOT_BYTES_PER_SECOND > limit:
-        text = f"{pod.name} may not rejoin: syncing {size / 1e6:.0f} MB can exceed initLimit ({format_duration(limit)})"
+        text = f"{pod.name} may not rejoin: syncing {format_size(size)} can exceed initLimit ({format_duration(limit)})"
         yield Finding(FindingLevel.WARN, text, "increase initLimit", code="init-limit")
 
 

@@ -15,6 +15,7 @@ from zktui.core.kube.quantity import canonicalize_quantity, parse_quantity
 from zktui.core.kube.unstructured import Unstructured, get_objects, get_strings, get_text
 from zktui.core.zookeeper.jvm_heap import find_max_heap
 from zktui.core.zookeeper.types import DEFAULT_CLIENT_PORT
+from zktui.util.text import format_size
 
 DEFAULT_MANIFEST = "zookeeper.yaml"
 TUTORIAL_MANIFEST = "tutorial-3.4.yaml"
@@ -109,7 +110,7 @@ def find_heap_error(spec: DeploySpec) -> str:
         requested = get_text(container, "resources", "requests", "memory")
         memory = parse_quantity(requested)
         if heap is not None and memory is not None and heap >= memory:
-            return f"The JVM heap ({heap >> 20} MiB) does not fit the memory request ({requested})"
+            return f"The JVM heap ({format_size(heap)}) does not fit the memory request ({requested})"
     return ""
 
 

@@ -7,6 +7,7 @@ from msgspec import Struct
 from zktui.core.kube.quantity import canonicalize_quantity, parse_quantity
 from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_strings, get_text
 from zktui.core.zookeeper.jvm_heap import find_max_heap
+from zktui.util.text import format_size
 
 RESOURCE_NAMES = ("cpu", "memory")
 
@@ -81,7 +82,7 @@ def find_resources_error(container: Unstructured, requirements: ResourceRequirem
     heap = find_max_heap(argv, get_environment(container))
     limit = parse_quantity(limits.get("memory", ""))
     if heap is not None and limit is not None and heap >= limit:
-        return f"The JVM heap ({heap >> 20} MiB) does not fit the memory limit ({limits['memory']})"
+        return f"The JVM heap ({format_size(heap)}) does not fit the memory limit ({limits['memory']})"
     return ""
 
 

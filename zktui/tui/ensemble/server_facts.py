@@ -61,7 +61,7 @@ def _iter_count_rows(member: Member, load: MemberLoad, metrics: ServerMetrics) -
 
     data: list[str] = []
     if metrics.data_bytes is not None:
-        data.append(format_size(metrics.data_bytes) if metrics.data_bytes >= 1024 else f"{metrics.data_bytes} bytes")
+        data.append(format_size(metrics.data_bytes))
     if member.report.znodes is not None:
         data.append(f"{member.report.znodes:,} znodes")
     if data:

@@ -6,10 +6,10 @@ from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.external_editor import can_edit, opens_quickly
 from zktui.tui.znodes.diff import build_text_diff
+from zktui.util.text import format_size
 from zktui.znodes.edit.conflict import has_conflict_markers, merge_with_markers
 from zktui.znodes.fetch import ZnodeState
 from zktui.znodes.formats.editable import open_as_hex, open_value
-from zktui.znodes.formats.render import format_size
 from zktui.znodes.formats.syntax import find_broken_syntax_reason
 
 

@@ -18,7 +18,8 @@ from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.znodes.value import DataView
-from zktui.znodes.formats.render import DisplayFormat, format_size, render_value
+from zktui.util.text import format_size
+from zktui.znodes.formats.render import DisplayFormat, render_value
 
 MAX_OUTPUT_BYTES = 4 << 20
 """The amount of output after which the command is killed."""

@@ -21,9 +21,8 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import GridPane
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
 from zktui.util.concurrency import DaemonThreadPool
-from zktui.util.text import format_count
+from zktui.util.text import format_count, format_size
 from zktui.znodes.fetch import ZnodeState
-from zktui.znodes.formats.render import format_size
 from zktui.znodes.paths import get_basename
 from zktui.znodes.progress import Progress, StoppedError, stream_batches
 from zktui.znodes.search import SubtreeUsage, compute_usage, list_decoded_forms

@@ -24,7 +24,7 @@ from zktui.tui.znodes.confirm import EditQuestion
 from zktui.tui.znodes.diff import build_value_diff, show_diff
 from zktui.tui.znodes.edit import ZnodeEditor
 from zktui.util.concurrency import DaemonThreadPool
-from zktui.util.text import format_count
+from zktui.util.text import format_count, format_size
 from zktui.znodes.acl import format_entry
 from zktui.znodes.edit.apply_diff import (
     Comparison,
@@ -35,7 +35,6 @@ from zktui.znodes.edit.apply_diff import (
 )
 from zktui.znodes.edit.copy_move import build_copy_edit
 from zktui.znodes.errors import ChangeRefusedError
-from zktui.znodes.formats.render import format_size
 from zktui.znodes.paths import to_absolute
 from zktui.znodes.progress import Progress
 from zktui.znodes.transfer.diff import Difference, parse_side, suggest_file_prefix

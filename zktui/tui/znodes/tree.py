@@ -15,7 +15,8 @@ from zktui.tui.support.text import elide_middle, measure_width, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import VirtualLineView
 from zktui.tui.znodes.value import CHANGE_MARK
-from zktui.znodes.formats.render import format_owner, format_size
+from zktui.util.text import format_size
+from zktui.znodes.formats.render import format_owner
 from zktui.znodes.paths import get_basename, get_parent_path
 from zktui.znodes.tree_model import Branch, BranchState, TreeModel, TreeRow
 

@@ -24,6 +24,7 @@ from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import VirtualLineView
 from zktui.tui.widgets.pane import Pane
 from zktui.util.concurrency import DaemonThreadPool
+from zktui.util.text import format_size
 from zktui.znodes.formats.detect import is_plain_text
 from zktui.znodes.formats.render import (
     UNREADABLE_NOT_WATCHED_MESSAGE,
@@ -33,7 +34,6 @@ from zktui.znodes.formats.render import (
     RenderedValue,
     build_overview_rows,
     build_stat_rows,
-    format_size,
     render_value,
     summarize_znode,
 )

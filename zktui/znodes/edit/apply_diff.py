@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from zktui.core.interfaces.znodes import ZnodeClient
+from zktui.util.text import format_size
 from zktui.znodes.acl import is_masked
 from zktui.znodes.edit.merge import MergePair, choose_import_acl, merge_znode
 from zktui.znodes.edit.operations import DeleteZnode, Edit, EditKind, PlanItem
@@ -80,7 +81,7 @@ def find_obstacles(comparison: Comparison) -> dict[str, str]:
 def find_selection_error(comparison: Comparison, chosen: Collection[str]) -> str:
     """Return why exactly these differences cannot be applied, or ""."""
     if not comparison.is_complete:
-        limits = f"over {MAX_DIFFERENCES:,}, or {MAX_DIFFERENCE_BYTES >> 20} MB"
+        limits = f"over {MAX_DIFFERENCES:,}, or {format_size(MAX_DIFFERENCE_BYTES)}"
         return f"Too many differences to select from ({limits})."
 
     by_path = {difference.path: difference for difference in comparison.differences}

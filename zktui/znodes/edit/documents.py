@@ -16,13 +16,12 @@ from zktui.util.document import (
     TextStyle,
     build_section,
 )
-from zktui.util.text import format_count, format_time, join_names
+from zktui.util.text import format_count, format_size, format_time, join_names
 from zktui.znodes.acl import OPEN_ACL, format_acl
 from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.operations import Edit, EditKind, get_change_kinds
 from zktui.znodes.edit.plan import EditPlan, NotesByCause, PathNotes
 from zktui.znodes.edit.writer import EditOutcome
-from zktui.znodes.formats.render import format_size
 
 _VERBS = {
     ChangeKind.CREATE: "creates",

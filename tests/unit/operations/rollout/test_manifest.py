@@ -59,7 +59,7 @@ def test_objects_are_rendered_in_apply_order() -> None:
         ({"image": "zookeeper:3.9 --privileged"}, "--privileged"),
         ({"storage_class": "Fast Disk"}, "storageclass"),
         ({"volume_size": "10"}, "64 MiB"),
-        ({"heap": "2G", "memory": "1Gi"}, "2048 MiB"),
+        ({"heap": "2G", "memory": "1Gi"}, "2 GiB"),
     ],
 )
 def test_find_spec_error_describes_invalid_spec(fields: dict[str, Any], message: str) -> None:
@@ -68,7 +68,7 @@ def test_find_spec_error_describes_invalid_spec(fields: dict[str, Any], message:
 
 @pytest.mark.parametrize(
     ("fields", "message"),
-    [({"heap": "2G"}, "2048 MiB"), ({"memory": "640"}, "640"), ({"memory": "512Mi", "tutorial": True}, "512Mi")],
+    [({"heap": "2G"}, "2 GiB"), ({"memory": "640"}, "640"), ({"memory": "512Mi", "tutorial": True}, "512Mi")],
 )
 def test_heap_or_memory_alone_is_judged_only_with_the_other_value(fields: dict[str, Any], message: str) -> None:
     spec = replace(DEFAULT_SPEC, **fields)

@@ -13,6 +13,7 @@ from pathlib import Path
 from zktui.core.interfaces.znodes import PASSWORD_ENV_VAR, ClientCredentials, Login, TlsFiles
 from zktui.util.bounded_read import MAX_CREDENTIAL_BYTES, read_file
 from zktui.util.errors import UsageError
+from zktui.util.text import format_size
 
 KEY_PASSWORD_VARIABLE = "ZKTUI_KEY_PASSWORD"  # noqa: S105
 AUTH_SCHEMES = ("digest", "sasl")
@@ -93,7 +94,7 @@ def _read_password_file(file: str) -> str:
 
     password, *rest = re.split(r"[\r\n]", text.removeprefix("\ufeff"), maxsplit=1)
     if not rest and not is_complete:
-        problem = f"its first line is longer than {PASSWORD_FILE_LIMIT >> 10} KiB"
+        problem = f"its first line is longer than {format_size(PASSWORD_FILE_LIMIT)}"
         raise build_error(problem, "Put only the password on the first line.")
     if "\0" in password:  # UTF-32, and UTF-16 without a mark, decode without an error.
         raise encoding_error

@@ -17,11 +17,11 @@ from zktui.core.interfaces.znodes import ConnectionLostError, WatchEventType, Zn
 from zktui.core.zookeeper.types import Stat
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK
 from zktui.util.natsort import sort_lexically
-from zktui.util.text import format_count, format_time, sanitize
+from zktui.util.text import format_count, format_size, format_time, sanitize
 from zktui.znodes.acl import format_entry
 from zktui.znodes.fetch import ZnodeState, fetch_znode, is_readable
 from zktui.znodes.formats.detect import MAX_DECOMPRESSED_BYTES
-from zktui.znodes.formats.render import UNREADABLE_NOT_WATCHED_MESSAGE, build_stat_rows, format_size
+from zktui.znodes.formats.render import UNREADABLE_NOT_WATCHED_MESSAGE, build_stat_rows
 from zktui.znodes.paths import get_basename
 from zktui.znodes.progress import DEFAULT_RATE, Progress
 from zktui.znodes.search import SearchPattern, ZnodeFilter, compute_usage, find_znodes, grep

@@ -31,6 +31,7 @@ from zktui.operations.checks.rules.fixes import (
     list_patchable_groups,
 )
 from zktui.operations.checks.rules.update_strategy import check_revisions, check_update_strategy
+from zktui.util.text import format_size
 
 HEAP_OVERHEAD_FACTOR = Decimal("1.25")
 """A server's memory use relative to its heap (metaspace, threads, direct buffers). A rule of thumb for warnings."""
@@ -249,7 +250,7 @@ def _evaluate_heap(heap: int | None, percent: Decimal | None, resources: Unstruc
         share = "25% of the limit" if limit is not None else "25% of the node's memory"
         return CheckResult.WARN, f"no -Xmx; the heap can grow to {share}"
 
-    size = f"heap {heap >> 20} MiB"
+    size = f"heap {format_size(heap)}"
     bound_kind = "limit" if limit is not None else "request"
     bound = get_text(resources, f"{bound_kind}s", "memory")
     memory = parse_quantity(bound)

@@ -72,7 +72,7 @@ def to_output(*lines):
                 "cpu.stat:nr_throttled 250",
             ],
             second=["cpu.stat:nr_periods 1005", "cpu.stat:nr_throttled 252"],
-            figures=["512 MiB of 1.0 GiB (50%)", "25%", "2 of 5"],
+            figures=["512 MiB of 1 GiB (50%)", "25%", "2 of 5"],
         ),
         "version 1 without limits": row(
             first=[

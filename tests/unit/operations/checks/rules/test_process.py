@@ -199,8 +199,8 @@ def test_strategy_check_reports_effect_of_update_on_leader(
 @pytest.mark.parametrize(
     ("memory", "result", "numbers"),
     [
-        ({"limits": {"memory": "1Gi"}}, CheckResult.PASS, [716, 1]),
-        ({"limits": {"memory": "1Gi"}, "requests": {"memory": "1Gi"}}, CheckResult.PASS, [716, 1]),
+        ({"limits": {"memory": "1Gi"}}, CheckResult.PASS, [717, 1]),
+        ({"limits": {"memory": "1Gi"}, "requests": {"memory": "1Gi"}}, CheckResult.PASS, [717, 1]),
         (RESOURCES, CheckResult.WARN, [70]),
     ],
 )

@@ -205,7 +205,7 @@ def test_disabled_autopurge_warns(line: str) -> None:
 
 def test_snapshot_and_log_files_are_reported() -> None:
     check = run_storage_check(make_healthy_inventory(), "files")
-    assert list_numbers(check.evidence[0].text) == [1, 1, 1, 64]
+    assert list_numbers(check.evidence[0].text) == [1, 596, 1, 64]
     without_logs = with_command_result(
         make_healthy_inventory(), "transactions", make_exec_result("total 0\n"), ("zk-1",)
     )
