@@ -1,9 +1,12 @@
 """Connections through HTTP, HTTPS and SOCKS5 proxies. Each kind yields a plain connected socket."""
 
 import base64
-import ipaddress
 import socket
 import ssl
+from typing import Any, Self, cast
+
+lazy import python_socks
+lazy from python_socks.sync import Proxy as SocksClient
 
 from zktui.clients.kube.net import http1
 from zktui.clients.kube.net.http1 import get_remaining_time
@@ -11,23 +14,6 @@ from zktui.clients.kube.net.proxy import Proxy, ProxyError, format_authority
 from zktui.clients.kube.net.tls_socket import IsolatedTlsSocket
 from zktui.util.text import sanitize
 lazy from zktui.clients.kube.net import tls_relay
-
-_SOCKS_VERSION = 5
-_SOCKS_CONNECT = 1
-_METHOD_NO_LOGIN = 0
-_METHOD_PASSWORD = 2
-_PASSWORD_LOGIN_VERSION = 1
-_ADDRESS_IPV4 = 1
-_ADDRESS_NAME = 3
-_ADDRESS_IPV6 = 4
-_SOCKS_ERROR_MESSAGES = {
-    1: "reported a general failure",
-    2: "does not allow a connection to {}",
-    3: "cannot reach {}: network unreachable",
-    4: "cannot reach {}: host unreachable or unknown",
-    5: "cannot reach {}: the host refused the connection",
-    6: "timed out connecting to {}",
-}
 
 
 def open_tunnel(
@@ -127,72 +113,49 @@ def _handshake_http(sock: socket.socket, proxy: Proxy, target: str, deadline: fl
 
 
 def _handshake_socks(sock: socket.socket, proxy: Proxy, host: str, port: int, deadline: float) -> None:
-    """Perform the SOCKS5 handshake (RFC 1928 and 1929). As with kubectl, the proxy resolves the host name."""
-    _log_in_socks(sock, proxy, deadline)
-
-    header = bytes([_SOCKS_VERSION, _SOCKS_CONNECT, 0])
-    sock.sendall(header + _encode_socks_address(host) + port.to_bytes(2, "big"))
-    version, code, _, address_type = _recv_exactly(sock, 4, deadline)
-    if version != _SOCKS_VERSION:
-        raise http1.InvalidResponseError
-    if code:
-        reason = _SOCKS_ERROR_MESSAGES.get(code, "refused a connection to {}").format(format_authority(host, port))
-        raise ProxyError(f"the {proxy} {reason}")
-
-    if address_type == _ADDRESS_NAME:
-        (address_size,) = _recv_exactly(sock, 1, deadline)
-    elif address_type == _ADDRESS_IPV6:
-        address_size = 16
-    else:
-        address_size = 4
-    _recv_exactly(sock, address_size + 2, deadline)  # skip the bound address and port
-
-
-def _log_in_socks(sock: socket.socket, proxy: Proxy, deadline: float) -> None:
-    """Agree on a login method, and send the username and password if the proxy asks for them."""
-    user = proxy.user.encode()
-    password = proxy.password.encode()
-    offered = [_METHOD_NO_LOGIN, _METHOD_PASSWORD] if user else [_METHOD_NO_LOGIN]
-    sock.sendall(bytes([_SOCKS_VERSION, len(offered), *offered]))
-    version, method = _recv_exactly(sock, 2, deadline)
-    if version != _SOCKS_VERSION:
-        raise http1.InvalidResponseError
-    if method not in offered:
-        problem = "offers no supported login method" if user else "requires a username and password"
-        raise ProxyError(f"the {proxy} {problem}; set them as {proxy.scheme}://user:password@host")
-    if method == _METHOD_NO_LOGIN:
-        return
-
-    if not (0 < len(user) < 256 and 0 < len(password) < 256):
-        raise ProxyError(f"the {proxy} needs a username and a password of 1 to 255 bytes each")
-    sock.sendall(bytes([_PASSWORD_LOGIN_VERSION, len(user), *user, len(password), *password]))
-    _, error_code = _recv_exactly(sock, 2, deadline)
-    if error_code:
-        raise ProxyError(f"the {proxy} rejected the username and password")
-
-
-def _encode_socks_address(host: str) -> bytes:
+    """Perform the SOCKS5 handshake. As with kubectl, the proxy resolves the host name."""
+    client = SocksClient(
+        python_socks.ProxyType.SOCKS5,
+        proxy.host,
+        proxy.port,
+        username=cast("str", _Utf8Login(proxy.user.encode())),
+        password=cast("str", _Utf8Login(proxy.password.encode())),
+        rdns=True,
+        forward=cast("Any", _SocksLink(sock, deadline)),
+    )
     try:
-        packed = ipaddress.ip_address(host).packed
+        client.connect(host, port)
+    except python_socks.ProxyError as error:
+        if error.error_code is not None:
+            raise ProxyError(f"the {proxy} did not connect to {format_authority(host, port)} ({error})") from None
+        advice = f"if it requires a login, set it as {proxy.scheme}://user:password@host"
+        raise ProxyError(f"the {proxy} failed the SOCKS5 handshake ({error}); {advice}") from None
     except ValueError:
-        name = format_authority(host, 0).rpartition(":")[0].encode()
-        if len(name) > 255:
-            raise OSError(0, "the host name is too long") from None
-        return bytes([_ADDRESS_NAME, len(name)]) + name
-    address_type = _ADDRESS_IPV4 if len(packed) == 4 else _ADDRESS_IPV6
-    return bytes([address_type]) + packed
+        raise ProxyError(f"the {proxy} needs a username, password and host name of at most 255 bytes each") from None
 
 
-def _recv_exactly(sock: socket.socket, size: int, deadline: float) -> bytes:
-    """Read exactly `size` bytes and no more, because the bytes that follow come from the server."""
-    data = b""
-    while len(data) < size:
-        sock.settimeout(get_remaining_time(deadline))
-        chunk = sock.recv(size - len(data))
-        if not chunk:
-            raise ConnectionResetError
-        data += chunk
-    return data
+class _SocksLink:
+    """Lends a connected socket to python-socks, whose own timeout would start again with each byte that arrives."""
+
+    def __init__(self, sock: socket.socket, deadline: float) -> None:
+        self._sock = sock
+        self._deadline = deadline
+        self.sendall = sock.sendall
+        self.close = sock.close
+
+    def connect(self, **_: object) -> Self:
+        return self
+
+    def recv(self, size: int) -> bytes:
+        self._sock.settimeout(get_remaining_time(self._deadline))
+        return self._sock.recv(size)
+
+
+class _Utf8Login(bytes):
+    """A username or password that is already encoded. python-socks would accept only ASCII, unlike kubectl."""
+
+    def encode(self, _encoding: str) -> bytes:
+        return self
 
 
 def _to_proxy_error(proxy: Proxy, error: OSError) -> ProxyError:
@@ -200,8 +163,7 @@ def _to_proxy_error(proxy: Proxy, error: OSError) -> ProxyError:
         case ProxyError():
             return error
         case http1.InvalidResponseError():
-            protocol = "SOCKS5" if proxy.is_socks else "HTTP"
-            return ProxyError(f"the {proxy} sent an invalid {protocol} response")
+            reason = "sent an invalid HTTP response"
         case ssl.SSLCertVerificationError():
             reason = f"has a certificate that the cluster's CA does not verify ({error.verify_message})"
         case socket.gaierror():
