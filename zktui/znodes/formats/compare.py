@@ -2,8 +2,8 @@
 
 from typing import NamedTuple
 
+from zktui.util.text import format_size
 from zktui.znodes.formats.detect import MAX_DECOMPRESSED_BYTES, DecodedValue, decode_layers
-from zktui.znodes.formats.render import format_size
 
 
 class ComparedTexts(NamedTuple):

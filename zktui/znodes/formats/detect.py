@@ -9,6 +9,7 @@ import lzma
 import re
 import zlib
 from collections.abc import Callable
+from compression import zstd
 from typing import Protocol
 
 from msgspec import Struct
@@ -20,12 +21,13 @@ from zktui.znodes.formats.protobuf import render_protobuf
 MAX_DECOMPRESSED_BYTES = 16 << 20
 """The limit on one layer's decompressed size. A small value can expand to gigabytes of zeros."""
 MAX_LAYERS = 6
+MAX_STREAMS = 100
+"""The limit on the concatenated streams of one layer. Each one copies the rest of the value."""
 GZIP_WBITS = 16 + zlib.MAX_WBITS
 _CONTROL_BYTES = bytes(range(9)) + bytes(range(14, 32)) + b"\x7f"
 _BASE64_PATTERN = re.compile(rb"[A-Za-z0-9+/\r\n]{16,}+={0,2}\s*|[A-Za-z0-9_\-\r\n]{16,}+={0,2}\s*")
 """The repeats are possessive because a line break also matches the trailing whitespace, which would be quadratic."""
 _MAGIC_PREFIXES = (
-    (b"\x28\xb5\x2f\xfd", "zstd, not decompressed"),
     (b"\x04\x22\x4d\x18", "lz4, not decompressed"),
     (b"\xff\x06\x00\x00sNaPpY", "snappy, not decompressed"),
     (b"PK\x03\x04", "zip"),
@@ -45,7 +47,7 @@ class DecodedValue(Struct, frozen=True):
     rows: tuple[str, ...] = ()
     """The rendering of binary content in a recognized format."""
     truncated: bool = False
-    """Whether a layer exceeded `MAX_DECOMPRESSED_BYTES`."""
+    """Whether a layer exceeded `MAX_DECOMPRESSED_BYTES` or `MAX_STREAMS`."""
 
     @property
     def format_name(self) -> str:
@@ -180,19 +182,32 @@ class _Layer(Struct, frozen=True):
 def _unwrap_layer(data: bytes) -> _Layer | None:
     """Return the outermost layer, or None if there is none."""
     for name, matches, create_decompressor in _COMPRESSION_FORMATS:
-        if not matches(data):
-            continue
-        decompressor = create_decompressor()
-        try:
-            content = decompressor.decompress(data, MAX_DECOMPRESSED_BYTES + 1)
-        except zlib.error, OSError, EOFError, ValueError, lzma.LZMAError:
-            continue
-        is_too_large = len(content) > MAX_DECOMPRESSED_BYTES
-        if decompressor.eof or is_too_large:
-            return _Layer(name, content[:MAX_DECOMPRESSED_BYTES], truncated=is_too_large)
+        if matches(data) and (layer := _decompress(data, name, matches, create_decompressor)):
+            return layer
 
     content = _decode_base64(data)
     return _Layer("base64", content) if content is not None else None
+
+
+def _decompress(
+    data: bytes, name: str, matches: Callable[[bytes], bool], create_decompressor: Callable[[], _Decompressor]
+) -> _Layer | None:
+    """Join the content of consecutive streams, or return None if one is damaged. Other trailing bytes are dropped."""
+    content = bytearray()
+    for _ in range(MAX_STREAMS):
+        decompressor = create_decompressor()
+        try:
+            content += decompressor.decompress(data, MAX_DECOMPRESSED_BYTES + 1 - len(content))
+        except zlib.error, OSError, EOFError, ValueError, lzma.LZMAError, zstd.ZstdError:
+            return None
+        if len(content) > MAX_DECOMPRESSED_BYTES:
+            break
+        if not decompressor.eof:
+            return None
+        data = decompressor.unused_data
+        if not matches(data):
+            return _Layer(name, content.take_bytes())
+    return _Layer(name, content.take_bytes(min(len(content), MAX_DECOMPRESSED_BYTES)), truncated=True)
 
 
 def _decode_base64(data: bytes) -> bytes | None:
@@ -217,6 +232,9 @@ class _Decompressor(Protocol):
     @property
     def eof(self) -> bool: ...
 
+    @property
+    def unused_data(self) -> bytes: ...
+
     def decompress(self, data: bytes, max_length: int, /) -> bytes: ...
 
 
@@ -229,11 +247,16 @@ def is_zlib(data: bytes) -> bool:
     return data[:1] == b"\x78" and int.from_bytes(data[:2], "big") % 31 == 0
 
 
+def is_zstd(data: bytes) -> bool:
+    return data.startswith(b"\x28\xb5\x2f\xfd")
+
+
 _COMPRESSION_FORMATS: tuple[tuple[str, Callable[[bytes], bool], Callable[[], _Decompressor]], ...] = (
     ("gzip", is_gzip, lambda: zlib.decompressobj(GZIP_WBITS)),
     ("zlib", is_zlib, zlib.decompressobj),
     ("bzip2", lambda data: data.startswith(b"BZh"), bz2.BZ2Decompressor),
     ("xz", lambda data: data.startswith(b"\xfd7zXZ\x00"), lambda: lzma.LZMADecompressor(memlimit=256 << 20)),
+    ("zstd", is_zstd, zstd.ZstdDecompressor),  # libzstd refuses a window of more than 128 MiB
 )
 
 

@@ -5,13 +5,15 @@
 
 import zlib
 from collections.abc import Callable
+from compression import zstd
+from functools import partial
 from typing import NamedTuple
 
 from msgspec import Struct
 
 from zktui.util.structs import replace
-from zktui.znodes.formats.detect import GZIP_WBITS, MAX_DECOMPRESSED_BYTES, is_gzip, is_zlib
-from zktui.znodes.formats.json_layout import compact_tokens, indent_tokens
+from zktui.znodes.formats.detect import GZIP_WBITS, MAX_DECOMPRESSED_BYTES, is_gzip, is_zlib, is_zstd
+from zktui.znodes.formats.json_layout import compact_json, indent_json
 
 HEX_HEADER = "# Binary data, shown as hex bytes."
 MAX_INDENTED_CHARS = 16_000_000
@@ -20,12 +22,12 @@ _ZLIB_LEVELS = (1, 5, 6, 9)
 """A compression level for each value of the header's FLEVEL."""
 _GZIP_LEVELS = {b"\x02": 9, b"\x04": 1}
 """The compression level by the header's XFL."""
+_ZSTD_CHECKSUM_FLAG = 0x04
 
 
 class Compression(NamedTuple):
     name: str
-    wbits: int
-    level: int
+    compress: Callable[[bytes], bytes]
 
 
 class EditableValue(Struct, frozen=True):
@@ -45,19 +47,19 @@ class EditableValue(Struct, frozen=True):
         if self.is_hex:
             return _parse_hex(edited)
         if self.is_compact_json:
-            edited = compact_tokens(edited) or edited
+            edited = compact_json(edited) or edited
 
         content = edited.encode("utf-8", "surrogateescape")
         if content == self.content:
             return self.data
         if self.compression is None:
             return content
-        return zlib.compress(content, self.compression.level, self.compression.wbits)
+        return self.compression.compress(content)
 
     def normalize(self, edited: str) -> str:
         """Lay out the edited text like `text`, so that a diff shows no white space that `encode` drops."""
-        if self.is_compact_json and (compact := compact_tokens(edited)):
-            return _indent(compact) or edited
+        if self.is_compact_json:
+            return indent_json(edited, MAX_INDENTED_CHARS) or edited
         return edited
 
 
@@ -91,14 +93,9 @@ def open_as_hex(data: bytes) -> EditableValue:
 
 def indent_if_compact(text: str) -> str | None:
     """Return an indented JSON object or array, if compacting it again gives the same text."""
-    if text.startswith(("{", "[")) and compact_tokens(text) == text:
-        return _indent(text)
+    if text.startswith(("{", "[")) and compact_json(text) == text:
+        return indent_json(text, MAX_INDENTED_CHARS)
     return None
-
-
-def _indent(text: str) -> str | None:
-    lines = indent_tokens(text, MAX_INDENTED_CHARS)
-    return None if lines is None else "\n".join(lines)
 
 
 def _parse_hex(text: str) -> bytes | None:
@@ -109,19 +106,26 @@ def _parse_hex(text: str) -> bytes | None:
 
 
 def _decompress(data: bytes) -> tuple[Compression | None, bytes]:
-    """Unpack the data if it is exactly one complete gzip or zlib stream. Otherwise return it as it is."""
+    """Unpack the data if it is exactly one complete gzip, zlib or zstd stream. Otherwise return it as it is."""
     if is_gzip(data):
-        compression = Compression("gzip", GZIP_WBITS, _GZIP_LEVELS.get(data[8:9], zlib.Z_DEFAULT_COMPRESSION))
+        level = _GZIP_LEVELS.get(data[8:9], zlib.Z_DEFAULT_COMPRESSION)
+        compression = Compression("gzip", partial(zlib.compress, level=level, wbits=GZIP_WBITS))
+        decompressor = zlib.decompressobj(GZIP_WBITS)
     elif is_zlib(data):
         # The level decides the header's second byte, by which Solr recognizes its compressed state.
-        compression = Compression("zlib", zlib.MAX_WBITS, _ZLIB_LEVELS[data[1] >> 6])
+        compression = Compression("zlib", partial(zlib.compress, level=_ZLIB_LEVELS[data[1] >> 6]))
+        decompressor = zlib.decompressobj()
+    elif is_zstd(data):
+        has_checksum = bool(int.from_bytes(data[4:5]) & _ZSTD_CHECKSUM_FLAG)
+        options: dict[int, int] = {zstd.CompressionParameter.checksum_flag: has_checksum}
+        compression = Compression("zstd", partial(zstd.compress, options=options))
+        decompressor = zstd.ZstdDecompressor()
     else:
         return None, data
 
-    decompressor = zlib.decompressobj(compression.wbits)
     try:
         content = decompressor.decompress(data, MAX_DECOMPRESSED_BYTES)
-    except zlib.error:
+    except zlib.error, zstd.ZstdError:
         return None, data
     if not decompressor.eof or decompressor.unused_data:
         return None, data

@@ -1,61 +1,43 @@
-"""Indents and compacts JSON. Only the white space between tokens changes."""
+"""Indents and compacts JSON. Only the white space between tokens changes.
 
-import json
-import re
-from collections.abc import Iterator
-from itertools import chain, pairwise
+The JSON must be strict: `NaN` and half of a surrogate pair are not accepted.
+"""
 
-_OPENERS = ("{", "[")
-_CLOSERS = ("}", "]")
-_TOKEN_PATTERN = re.compile(r'"(?:[^"\\]++|\\.)*+"|[{}\[\],:]|[^\s{}\[\],:"]+')
-_NOT_JSON_NUMBERS = frozenset({"NaN", "Infinity", "-Infinity"})
+from itertools import accumulate
 
+import msgspec
 
-def indent_tokens(text: str, max_chars: int) -> list[str] | None:
-    """Return the indented lines, or None if the text is not JSON or they would exceed `max_chars`."""
-    if not _can_parse(text):
-        return None
-
-    lines: list[str] = []
-    line = ""
-    depth = 0
-    length = 0
-    for token, following in pairwise(chain(_iter_tokens(text), [""])):
-        opens = token in _OPENERS
-        if opens:
-            depth += 1
-        elif token in _CLOSERS:
-            depth -= 1
-        line += ": " if token == ":" else token  # noqa: S105  # not a secret
-
-        # A line ends after an opener and before a closer, but an empty container stays on one line.
-        is_last_item = following in _CLOSERS
-        if token == "," or opens != is_last_item:  # noqa: S105
-            lines.append(line)
-            length += len(line)
-            if length > max_chars:
-                return None
-            line = "  " * (depth - is_last_item)
-    return [*lines, line]
+_INDENT = 2
+_DEPTH_CHANGES = {ord("["): 1, ord("{"): 1, ord(","): 0, ord("}"): -1, ord("]"): -1}
+"""The characters at which a new line starts, and how much deeper that line is."""
+_OTHER_BYTES = bytes(byte for byte in range(256) if byte not in _DEPTH_CHANGES)
 
 
-def compact_tokens(text: str) -> str | None:
-    """Return the text without white space between its tokens, or None if it is not valid JSON."""
-    if not _can_parse(text):
-        return None
-    tokens = list(_iter_tokens(text))
-    return "".join(tokens) if _NOT_JSON_NUMBERS.isdisjoint(tokens) else None
-
-
-def _can_parse(text: str) -> bool:
+def compact_json(text: str) -> str | None:
+    """Return the text without white space between its tokens, or None if it is not JSON."""
     try:
-        # The hooks keep nothing, accept an integer of any length, and let other threads run.
-        json.loads(text, parse_int=lambda _: None, object_pairs_hook=lambda _: None)
+        return msgspec.json.format(text, indent=-1)
     except ValueError, RecursionError:
+        return None
+
+
+def indent_json(text: str, max_chars: int) -> str | None:
+    """Return the indented text, or None if it is not JSON or its lines would have more than `max_chars` in all."""
+    compact = compact_json(text)
+    if compact is None or not _fits_indented(compact, max_chars):
+        return None
+    return msgspec.json.format(compact, indent=_INDENT)
+
+
+def _fits_indented(compact: str, max_chars: int) -> bool:
+    """Add up the white space without creating it, because 40 kB of brackets would be indented to 800 MB."""
+    if len(compact) > max_chars:
         return False
-    return True
+    unescaped = compact.replace("\\\\", "").replace('\\"', "")
+    structure = '""'.join(unescaped.split('"')[::2]).encode()
+    room = max_chars - len(compact) - structure.count(b":")
 
-
-def _iter_tokens(text: str) -> Iterator[str]:
-    """Match lazily. Finding all tokens in one call would block every other thread."""
-    return (match[0] for match in _TOKEN_PATTERN.finditer(text))
+    # An empty container stays on one line.
+    line_starts = structure.replace(b"[]", b"").replace(b"{}", b"").translate(None, _OTHER_BYTES)
+    depths = accumulate(_DEPTH_CHANGES[byte] for byte in line_starts)
+    return all(levels * _INDENT <= room for levels in accumulate(depths))

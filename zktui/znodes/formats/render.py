@@ -9,9 +9,9 @@ from msgspec import Struct
 
 from zktui.core.interfaces import Znode
 from zktui.core.zookeeper.types import Stat, Zxid
-from zktui.util.text import format_age
+from zktui.util.text import format_age, format_size
 from zktui.znodes.formats.detect import decode_value
-from zktui.znodes.formats.json_layout import indent_tokens
+from zktui.znodes.formats.json_layout import indent_json
 
 WRAP_WIDTH = 2_000
 """Characters after which a line of data is wrapped. A whole row is painted even if little of it is visible."""
@@ -95,9 +95,9 @@ def render_value(data: bytes, display_format: DisplayFormat = DisplayFormat.AUTO
 
     can_auto_indent = len(decoded.data) <= MAX_AUTO_INDENT_BYTES
     if display_format is DisplayFormat.JSON or (decoded.format_name == "json" and can_auto_indent):
-        rows = indent_json(decoded.text)
-        if rows is not None:
-            return RenderedValue(DisplayFormat.JSON, rows, label)
+        indented = indent_json(decoded.text, MAX_PRETTY_CHARS)
+        if indented is not None:
+            return RenderedValue(DisplayFormat.JSON, list(_wrap_lines(indented)), label)
 
     rows = indent_xml(decoded.text) if decoded.format_name == "xml" and can_auto_indent else None
     return RenderedValue(DisplayFormat.TEXT, rows or list(_wrap_lines(decoded.text)), label)
@@ -109,14 +109,6 @@ def _wrap_lines(text: str) -> Iterator[str]:
         yield line[:WRAP_WIDTH]
         for start in range(WRAP_WIDTH, len(line), WRAP_WIDTH):
             yield line[start : start + WRAP_WIDTH]
-
-
-def indent_json(text: str) -> list[str] | None:
-    """Return rows of indented JSON, or None if the text is not JSON or is too large."""
-    lines = indent_tokens(text, MAX_PRETTY_CHARS)
-    if lines is None:
-        return None
-    return [row for line in lines for row in _wrap_lines(line)]
 
 
 _XML_TOKEN_PATTERN = re.compile(r"<[^>]+>|[^<]+")
@@ -238,11 +230,3 @@ def format_owner(stat: Stat) -> str:
     if value >> 56 == 0xFF:
         return f"TTL {(value & 0xFF_FFFF_FFFF) / 1000:g} s"
     return f"ephemeral 0x{value:x}" if value else ""
-
-
-def format_size(num_bytes: int) -> str:
-    if num_bytes < 10_000:
-        return f"{num_bytes:,} B"
-    if num_bytes < 1 << 20:
-        return f"{num_bytes / 1024:,.0f} KiB"
-    return f"{num_bytes / (1 << 20):,.1f} MiB"

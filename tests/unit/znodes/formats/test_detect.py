@@ -9,6 +9,7 @@ import random
 import tracemalloc
 import unicodedata
 import zlib
+from compression import zstd
 
 import pytest
 
@@ -43,7 +44,10 @@ HBASE_PROTOBUF = b"\xff\x00\x00\x00\x05ab:12PBUF\n\x10\n\x04host\x10\xea}\x18\x9
         (JAVA_OBJECT, "java", "Java serialization, version 5"),
         (HBASE_PROTOBUF, "HBase protobuf", "1 {"),
         (b"\x0a\x04host\x10\x05", "protobuf", '1: "host"'),
-        (b"\x28\xb5\x2f\xfd\x00\x01", "zstd, not decompressed › hex", "000000  28b52ffd 0001"),
+        (gzip.compress(b"one ", mtime=0) + gzip.compress(b"two", mtime=0), "gzip › text", "one two"),
+        (zstd.compress(b"one ") + zstd.compress(b"two") + b"end", "zstd › text", "one two"),
+        (zstd.compress(b"a") * 101, "zstd › text, truncated at 100 B", "a" * 100),
+        (b"\x04\x22\x4d\x18\x00\x01", "lz4, not decompressed › hex", "000000  04224d18 0001"),
         # Values that only resemble an encoded format.
         (b"abcdefghijklmnopqrstuvwx", "text", "abcdefghijklmnopqrstuvwx"),
         (b"0123456789012345", "text", "0123456789012345"),
@@ -82,14 +86,14 @@ def test_java_object_fields_are_listed() -> None:
 
 def test_decompression_bomb_is_truncated(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(detect, "MAX_DECOMPRESSED_BYTES", 100_000)
-    bomb = gzip.compress(gzip.compress(b"0" * (50 << 20)))
+    bomb = gzip.compress(zstd.compress(b"0" * (50 << 20)))
     tracemalloc.start()
     try:
         rendered = render_value(bomb)
         assert tracemalloc.get_traced_memory()[1] < 10 << 20
     finally:
         tracemalloc.stop()
-    assert rendered.label.startswith("gzip › gzip › text, truncated at ")
+    assert rendered.label.startswith("gzip › zstd › text, truncated at ")
 
 
 @pytest.mark.parametrize("seed", range(10))
@@ -113,6 +117,7 @@ def test_garbage_after_known_magic_renders_without_control_characters(seed: int)
         b"\x1f\x8b\x08",
         b"x\x9c",
         b"BZh9",
+        b"\x28\xb5\x2f\xfd",
         b"\xfd7zXZ\x00",
         b"\xac\xed\x00\x05sr",
         b"\xffPBUF",

@@ -5,18 +5,20 @@ import bz2
 import gzip
 import random
 import zlib
+from compression import zstd
 
 import pytest
 
 from zktui.znodes.formats import editable
 from zktui.znodes.formats.editable import open_value
 
-STRINGS = ['""', '"a"', '"a b, c: {d}"', r'"\u00e4\/\""', r'"\\"', '"ä\u2028\u00a0"', r'"\ud83d"', '"NaN"']
+STRINGS = ['""', '"a"', '"a b, c: {d}"', r'"\u00e4\/\""', r'"\\"', '"ä\u2028\u00a0"', r'"\ud83d\ude00"', '"NaN"']
 SCALARS = [*STRINGS, "1.0", "1.50", "-0", "1E+2", "1e999", "9" * 5000, "true", "null"]
 PACKERS = {
     "none": (bytes, bytes),
     "gzip": (gzip.compress, gzip.decompress),
     "zlib": (zlib.compress, zlib.decompress),
+    "zstd": (zstd.compress, zstd.decompress),
 }
 
 
@@ -63,13 +65,13 @@ def test_compact_json_keeps_its_tokens_and_loses_only_white_space(pack, unpack):
 def test_other_text_is_edited_as_it_is(pack, unpack):
     rng = random.Random(2)
     spaced = [add_white_space(rng, make_tokens(rng)) for _ in range(100)]
-    for text in ["", "12", '{"a":1}\n', '\ufeff{"a":1}', "[NaN,1]", "[" * 5000 + "]" * 5000, *spaced]:
+    for text in ["", "12", '{"a":1}\n', '\ufeff{"a":1}', "[NaN,1]", r'["\ud83d"]', "[" * 5000 + "]" * 5000, *spaced]:
         value = open_value(pack(text.encode()), can_edit)
         assert value.text == text
         assert unpack(value.encode("[ 1 ]")) == b"[ 1 ]"
 
 
-@pytest.mark.parametrize("text", ["[1 2]", "[ NaN ]", "[1,\u00a02]", '[ "a\nb" ]', "[ 1, ]", " ", ""])
+@pytest.mark.parametrize("text", ["[1 2]", "[ NaN ]", "[1,\u00a02]", '[ "a\nb" ]', r'[ "\ud83d" ]', "[ 1, ]", " ", ""])
 def test_invalid_json_is_written_as_typed(text):
     assert open_value(b"[1]", can_edit).encode(text) == text.encode()
 
@@ -92,6 +94,9 @@ NOT_ONE_STREAM_OF_TEXT = {
     "latin-1": gzip.compress(b"t\xe4xt"),
     "two layers": gzip.compress(gzip.compress(b"text")),
     "too large": gzip.compress(b"x" * 101),
+    "two frames": zstd.compress(b"text") * 2,
+    "frame cut short": zstd.compress(b"text")[:-1],
+    "frame too large": zstd.compress(b"x" * 101),
     "bzip2": bz2.compress(b"text"),
 }
 

@@ -4,10 +4,9 @@ import gzip
 
 import pytest
 
-from zktui.znodes.formats import render
 from zktui.znodes.formats.detect import decode_value, detect_text_format
 from zktui.znodes.formats.known_apps import describe_known_znode
-from zktui.znodes.formats.render import indent_json, indent_xml, render_value
+from zktui.znodes.formats.render import indent_xml, render_value
 from zktui.znodes.sequence import parse_sequence_number
 
 VALUE_SIZE = 1 << 20
@@ -58,11 +57,6 @@ def test_xml_with_one_very_long_row_is_rendered() -> None:
 
 def test_xml_with_unclosed_tags_is_not_indented() -> None:
     assert indent_xml("<a>" + repeat("<")) is None
-
-
-def test_wrapped_indents_count_toward_size_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(render, "WRAP_WIDTH", 100)
-    assert indent_json("[" * 500 + "1," * 10_000 + "1" + "]" * 500) is None
 
 
 @pytest.mark.parametrize("unit", [".", ".-", "_."])

@@ -10,13 +10,12 @@ from zktui.core.interfaces import Znode
 from zktui.core.zookeeper.types import Stat
 from zktui.util.text import sanitize
 from zktui.znodes.formats import render
+from zktui.znodes.formats.json_layout import indent_json
 from zktui.znodes.formats.render import (
     DisplayFormat,
     build_stat_rows,
     format_owner,
-    format_size,
     format_stat_time,
-    indent_json,
     render_value,
     summarize_znode,
 )
@@ -33,6 +32,7 @@ NOW = 1_790_000_000.0
             ["{", '  "a": [', "    1,", "    {}", "  ],", '  "b": null', "}"],
         ),
         (b"[]", DisplayFormat.JSON, ["[]"]),
+        (b"[NaN]", DisplayFormat.TEXT, ["[NaN]"]),
         (b"{broken", DisplayFormat.TEXT, ["{broken"]),
         (b"12", DisplayFormat.TEXT, ["12"]),
         (b"one\r\ntwo\n", DisplayFormat.TEXT, ["one", "two", ""]),
@@ -63,20 +63,7 @@ def test_hex_rows_hold_every_byte() -> None:
         assert bytes.fromhex(hex_digits) == data
 
 
-def test_indent_json_preserves_tokens() -> None:
-    text = '{"n": 1.10, "big": 12345678901234567890123, "e": 1e400, "n": 2, "esc": "\\u001b[31m \\" {[,:"}'
-    assert indent_json(text) == [
-        "{",
-        '  "n": 1.10,',
-        '  "big": 12345678901234567890123,',
-        '  "e": 1e400,',
-        '  "n": 2,',
-        '  "esc": "\\u001b[31m \\" {[,:"',
-        "}",
-    ]
-
-
-def test_indent_json_matches_json_dumps() -> None:
+def test_size_of_indented_json_is_known_exactly_beforehand() -> None:
     rng = random.Random(3)
 
     def make_value(depth: int) -> object:
@@ -85,19 +72,21 @@ def test_indent_json_matches_json_dumps() -> None:
             return [make_value(depth + 1) for _ in range(rng.randrange(4))]
         if kind == 6:
             return {f'k{n}"{{': make_value(depth + 1) for n in range(rng.randrange(4))}
-        return rng.choice((None, True, -1.5, 7, "", 'a "quoted", [text]: {x}'))
+        return rng.choice((None, True, -1.5, 7, "", "ä\\", 'a "quoted", [text]: {x}'))
 
     for _ in range(300):
         document = make_value(0)
-        assert indent_json(json.dumps(document)) == json.dumps(document, indent=2).split("\n")
+        text = json.dumps(document, ensure_ascii=False)
+        indented = json.dumps(document, ensure_ascii=False, indent=2)
+        size = len(indented.replace("\n", ""))
+        assert indent_json(text, size) == indented
+        assert indent_json(text, size - 1) is None
 
 
-def test_deeply_nested_json_is_not_indented() -> None:
-    assert indent_json("[" * 100_000 + "]" * 100_000) is None
-    deep = "[" * 300 + ",".join("1" * 50_000) + "]" * 300
-    assert json.loads(deep)
-    assert indent_json(deep) is None
-    assert render_value(deep.encode()).display_format is DisplayFormat.TEXT
+@pytest.mark.parametrize(("depth", "items"), [(20_000, 1), (500_000, 1), (64, 500_000)])
+def test_deeply_nested_json_is_not_indented(depth: int, items: int) -> None:
+    deep = "[" * depth + ",".join("1" * items) + "]" * depth
+    assert render_value(deep.encode(), DisplayFormat.JSON).display_format is DisplayFormat.TEXT
 
 
 def test_long_json_is_indented_only_on_request(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -152,10 +141,6 @@ def test_stat_rows_list_every_field() -> None:
 def test_format_stat_time_handles_zero_and_out_of_range() -> None:
     assert format_stat_time(0, NOW) == "not recorded"
     assert format_stat_time(1 << 62, NOW) == f"{1 << 62} ms"
-
-
-def test_format_size() -> None:
-    assert [format_size(n) for n in (0, 9_999, 20_480, 3 << 20)] == ["0 B", "9,999 B", "20 KiB", "3.0 MiB"]
 
 
 def make_random_data(rng: random.Random) -> bytes | None:

@@ -9,10 +9,9 @@ from zktui.cli.handlers.znode.context import CommandContext
 from zktui.cli.handlers.znode.output import build_znode_document
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK
 from zktui.util.line_diff import iter_unified_diff
-from zktui.util.text import format_count, sanitize
+from zktui.util.text import format_count, format_size, sanitize
 from zktui.znodes.acl import format_entry
 from zktui.znodes.formats.compare import decode_for_diff
-from zktui.znodes.formats.render import format_size
 from zktui.znodes.progress import DEFAULT_RATE
 from zktui.znodes.transfer.diff import Difference, DifferenceKind, diff_trees, parse_side, suggest_file_prefix
 from zktui.znodes.transfer.export_file import ExportStream, load_export, save_export
