@@ -36,9 +36,7 @@ class ShellCase(NamedTuple):
 CASES = {
     "no terminal": ShellCase("zktui > out; code=$?; test ! -s out && exit $code", 2, "needs a terminal"),
     "no terminal for the demo": ShellCase("zktui demo > out", 2, "zktui demo --serve"),
-    "ascii": ShellCase("zktui check deploy -v", 0, "  ok ", {"PYTHONIOENCODING": "ascii"}),
-    "ascii locale": ShellCase("zktui check deploy -v", 0, "  ok ", ASCII_LOCALE),
-    "latin-1": ShellCase("zktui check deploy -v", 0, "  ok ", {"PYTHONIOENCODING": "latin-1"}),
+    "C locale": ShellCase("zktui check deploy -v", 0, "  ✓ ", {"LC_ALL": "C"}),
     "non-ascii names": ShellCase("zktui --kubeconfig jürgen --context küche where", 0, "küche"),
     "non-ascii names in an ascii locale": ShellCase(
         "zktui --kubeconfig jürgen --context küche where", 0, "k\\xfcche", ASCII_LOCALE
@@ -89,7 +87,7 @@ def work_dir(cluster: ScenarioCluster) -> Path:
     text = cluster.kubeconfig.read_text()
     config = yaml.safe_load(text)
     config["current-context"] = config["contexts"][0]["name"] = "küche"
-    (folder / "jürgen").write_text(yaml.safe_dump(config, allow_unicode=True), encoding="utf-8")
+    (folder / "jürgen").write_text(yaml.safe_dump(config, allow_unicode=True))
     Path(os.fsdecode(os.fsencode(folder) + b"/\xfc")).write_text(text)
     return folder
 

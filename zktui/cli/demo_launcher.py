@@ -83,13 +83,13 @@ def launch_demo(options: Sequence[str]) -> Generator[Path]:
     """
     with tempfile.TemporaryDirectory(prefix="zktui-demo-") as folder:
         kubeconfig = Path(folder) / "kubeconfig"
-        command = [sys.executable, "-X", "utf8", "-m", "zktui.demo", "--serve", "--until-eof", "--jsonl"]
+        command = [sys.executable, "-m", "zktui.demo", "--serve", "--until-eof", "--jsonl"]
         process = subprocess.Popen(  # noqa: S603  # runs zktui itself, with options that the parser validated
             [*command, "--write-kubeconfig", str(kubeconfig), *options],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
-            encoding="utf-8",
+            text=True,
             errors="replace",
             # Ctrl-C must reach only zktui, which stops the demo when it has finished with it.
             start_new_session=True,

@@ -1,7 +1,7 @@
 """Colors text, and wraps it at words with a hanging indent.
 
-A `width` of None asks for plain output, with neither. The colors are those of the UI's themes on a 16-color terminal,
-so they suit whichever background the terminal has.
+A `width` of None asks for plain output, which has neither and does not import Rich's styles. The colors are those of
+the UI's themes on a 16-color terminal, so they suit whichever background the terminal has.
 """
 
 import os
@@ -12,22 +12,25 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple, TextIO
 
+lazy from rich.style import Style
+
+from zktui.util.cells import measure_width
 from zktui.util.command_text import COMMAND_START, QUOTED_ARGUMENT, WHOLE_COMMAND
 from zktui.util.document import Styled, Text, TextStyle, split_text, to_raw_text
-from zktui.util.terminal import display_width
 from zktui.util.text import sanitize
 
 HANGING_INDENT = 2
 MIN_TEXT_WIDTH = 30
 """If a head leaves fewer columns than this beside it, the following lines start further left."""
 
-_COLOR_CODES = {
-    TextStyle.STRONG: "1",
-    TextStyle.MUTED: "2",
-    TextStyle.GOOD: "32",
-    TextStyle.WARNING: "33",
-    TextStyle.BAD: "1;31",
-    TextStyle.LEADER: "1;35",
+_RICH_STYLES = {
+    TextStyle.PLAIN: "none",
+    TextStyle.STRONG: "bold",
+    TextStyle.MUTED: "dim",
+    TextStyle.GOOD: "green",
+    TextStyle.WARNING: "yellow",
+    TextStyle.BAD: "bold red",
+    TextStyle.LEADER: "bold magenta",
 }
 _COLOR_PATTERN = re.compile(r"\x1b\[[\d;]*m")
 
@@ -56,6 +59,11 @@ def get_styled_width(stream: TextIO) -> int | None:
     return shutil.get_terminal_size(fallback=(sys.maxsize, 0)).columns
 
 
+def colorize(text: str, style: str) -> str:
+    """Give printable text a Rich style, such as `bold red`. The text is never read as markup, wrapped or cropped."""
+    return Style.parse(style).render(text)
+
+
 def format_line(text: Text, width: int | None) -> str:
     """Format the text without control characters, on one line however long it is."""
     return sanitize(to_raw_text(text)) if width is None else _paint(_sanitize_parts(text))
@@ -68,7 +76,7 @@ def format_paragraph(text: Text, width: int | None, *, head: Text = "") -> str:
         return head_text + format_line(text, width)
 
     parts = _sanitize_parts(text)
-    head_width = display_width(head_text)
+    head_width = measure_width(head_text)
     indent = head_width if head_text.strip() else head_width + HANGING_INDENT
     if width - indent < MIN_TEXT_WIDTH:
         indent = min(indent, 2 * HANGING_INDENT)
@@ -80,10 +88,10 @@ def format_paragraph(text: Text, width: int | None, *, head: Text = "") -> str:
 
 def format_fields(rows: Sequence[tuple[str, Text]], width: int | None, *, indent: str = "") -> list[str]:
     """Format each value beside its label, with the values aligned."""
-    label_width = max((display_width(sanitize(label)) for label, _ in rows), default=0)
+    label_width = max((measure_width(sanitize(label)) for label, _ in rows), default=0)
     lines: list[str] = []
     for label, value in rows:
-        padding = " " * (label_width - display_width(sanitize(label)))
+        padding = " " * (label_width - measure_width(sanitize(label)))
         head = (indent, Styled(label, TextStyle.MUTED), padding, "  ")
         lines.append(format_paragraph(value, width, head=head).rstrip() or indent)
     return lines
@@ -103,7 +111,7 @@ def format_prose(text: str, width: int | None) -> str:
 
 def measure_line(line: str) -> int:
     """Return the columns that a formatted line occupies."""
-    return display_width(_COLOR_PATTERN.sub("", line))
+    return measure_width(_COLOR_PATTERN.sub("", line))
 
 
 def _break_lines(text: str, width: int, *, head_width: int, indent: int) -> Iterator[_Line]:
@@ -111,8 +119,8 @@ def _break_lines(text: str, width: int, *, head_width: int, indent: int) -> Iter
     line = _Line(indent=0, start=0, end=0)
     column = head_width
     for unit in _UNIT_PATTERN.finditer(text):
-        column += display_width(text[line.end : unit.end()])
-        unit_width = display_width(unit[0])
+        column += measure_width(text[line.end : unit.end()])
+        unit_width = measure_width(unit[0])
         can_fit = unit_width <= width
         stays_beside_head = line.end == 0 and (not can_fit or head_width <= 2 * HANGING_INDENT)
         if column <= width or stays_beside_head:
@@ -140,9 +148,5 @@ def _slice_parts(parts: Sequence[Styled], start: int, end: int) -> list[Styled]:
 
 
 def _paint(parts: Sequence[Styled]) -> str:
-    painted: list[str] = []
-    for style, group in groupby(parts, lambda part: part.style):
-        text = "".join(part.text for part in group)
-        code = _COLOR_CODES.get(style)
-        painted.append(f"\x1b[{code}m{text}\x1b[0m" if code and text else text)
-    return "".join(painted)
+    runs = groupby(parts, lambda part: part.style)
+    return "".join(colorize(to_raw_text(tuple(run)), _RICH_STYLES[style]) for style, run in runs)

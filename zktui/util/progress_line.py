@@ -1,5 +1,6 @@
 """One line that shows that slow work is going on while the work itself prints nothing."""
 
+import sys
 import threading
 import time
 from typing import Self
@@ -43,8 +44,10 @@ class ProgressLine:
             self._silent_ticks += 1
             if self._silent_ticks < QUIET_TICKS or self._ended.is_set():
                 return
-            if width := terminal.get_status_width():
-                terminal.show_status(f"{self._label} ... {time.monotonic() - self._started_at:.0f}s"[:width])
+            if width := terminal.get_status_width(sys.stdout):
+                terminal.show_status(
+                    f"{self._label} ... {time.monotonic() - self._started_at:.0f}s"[:width], sys.stdout
+                )
             elif not self._has_open_line:
                 terminal.write_stdout(f"{self._label} ...")
                 self._has_open_line = True

@@ -11,8 +11,8 @@ from functools import cached_property
 from itertools import pairwise, zip_longest
 from typing import NamedTuple
 
+from zktui.util.cells import measure_width
 from zktui.util.command_text import COMMAND_START
-from zktui.util.terminal import count_cells
 
 ELLIPSIS = "…"
 COMPACT_WIDTH = 16
@@ -55,9 +55,9 @@ class ShortNames:
 
     def shorten(self, name: str, width: int = COMPACT_WIDTH) -> str:
         """Return the longest form of a name that fits into `width` cells. An unknown name is returned unchanged."""
-        if count_cells(name) <= width or name not in self._all_names:
+        if measure_width(name) <= width or name not in self._all_names:
             return name
-        fitting = (form for form in self._list_forms(name) if count_cells(form) <= width)
+        fitting = (form for form in self._list_forms(name) if measure_width(form) <= width)
         return next(fitting, None) or self._cut_word(name, width)
 
     def fit(self, texts: Sequence[str], width: int, *, can_wrap: bool = False) -> list[str]:
@@ -65,7 +65,7 @@ class ShortNames:
 
         With `can_wrap`, names stop at `COMPACT_WIDTH`. A command line in the text always keeps its names.
         """
-        excess = sum(map(count_cells, texts)) - width
+        excess = sum(map(measure_width, texts)) - width
         if excess <= 0:
             return list(texts)
 

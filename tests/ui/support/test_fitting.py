@@ -13,7 +13,7 @@ from tests.real_names import EKS, GKE
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.run_scenes import build_view
 from zktui.cli.handlers.document import format_document
-from zktui.cli.handlers.output import TextColumn, _cut_to_width, format_table
+from zktui.cli.handlers.output import TextColumn, format_table
 from zktui.cli.styled_text import format_fields, format_paragraph, format_prose
 from zktui.core.diagnosis.problem import Problem, Severity, SubjectKind
 from zktui.core.zookeeper.log_quote import LogQuote, QuoteKind
@@ -30,7 +30,6 @@ from zktui.tui.support.text import (
     elide_middle,
     fit_spans,
     fit_to_width,
-    measure_width,
     sanitize,
     shorten_names,
     to_plain_text,
@@ -41,9 +40,9 @@ from zktui.tui.widgets.columns import Column, fill_width, layout_columns
 from zktui.tui.widgets.confirm import MAX_PINNED_LINES, _wrap_pinned
 from zktui.tui.widgets.page import build_row, build_table_rows, wrap_row
 from zktui.tui.widgets.status_line import StatusLine, StatusPart, layout_line
+from zktui.util.cells import cut_to_width, measure_width
 from zktui.util.document import Command, Fields, Hint, Paragraph, Section, Table, TableColumn
 from zktui.util.short_names import ShortNames
-from zktui.util.terminal import display_width
 
 pytestmark = pytest.mark.timeout(60)
 
@@ -228,7 +227,7 @@ def test_terminal_text_loses_nothing(samples):
         text = sample.make_text()
         assert remove_spaces(format_paragraph(text, sample.width, head="- ")) == remove_spaces(f"-{text}")
         assert remove_spaces(format_prose(f"  {text}", sample.width)) == remove_spaces(text)
-        assert display_width(_cut_to_width(text, sample.width)) <= sample.cells
+        assert measure_width(cut_to_width(text, sample.width)) <= sample.cells
 
         columns = (TextColumn("A", str), TextColumn("B", lambda _: "b"))
         blocks = (

@@ -9,6 +9,7 @@ GREEN, YELLOW, RED, VIOLET = "32", "33", "1;31", "1;35"
 
 def use_terminal(monkeypatch, columns=80):
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    monkeypatch.setattr("zktui.util.terminal._plain", False)
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.setenv("COLUMNS", str(columns))
     monkeypatch.delenv("NO_COLOR", raising=False)

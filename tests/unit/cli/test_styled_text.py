@@ -35,8 +35,14 @@ def test_each_line_keeps_its_colors_and_untrusted_text_adds_none():
     assert list_colored(printed, RED) == ["␛[32mlost"]
 
 
-def test_wide_characters_count_double():
-    assert format_paragraph("日本語 " * 7, 40).split("\n") == [" ".join(["日本語"] * 5), "  日本語 日本語"]
+def test_markup_and_emoji_codes_are_printed_literally():
+    text = "[bold]a[/] :smile: 42"
+    assert list_colored(format_paragraph(Styled(text, TextStyle.GOOD), 40), GREEN) == [text]
+
+
+@pytest.mark.parametrize("word", ["日本語", "สวัสดีนะ", "👍🏽👍🏽👍🏽"])
+def test_words_of_six_cells_wrap_alike(word):
+    assert format_paragraph(f"{word} " * 7, 40).split("\n") == [" ".join([word] * 5), f"  {word} {word}"]
 
 
 @pytest.mark.parametrize("head", ["", "12:00:00  ", "a label that takes most of the line  "])

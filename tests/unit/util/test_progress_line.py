@@ -1,11 +1,12 @@
 """The line of progress of `make demo` and of the demo's start."""
 
 import re
+import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
-from scripts.progress import run_with_progress
 from zktui.util import terminal
 from zktui.util.progress_line import ProgressLine
 
@@ -30,13 +31,18 @@ def test_pipe_gets_one_growing_line_for_each_silence(capsys):
 
 
 def test_terminal_gets_a_line_that_the_next_output_replaces(capsys, monkeypatch):
-    monkeypatch.setattr(terminal, "get_status_width", lambda: 79)
+    monkeypatch.setattr(terminal, "get_status_width", lambda _: 79)
     progress = ProgressLine("Installing")
     tick(progress, 2)
     progress.write("done\n")
     assert re.fullmatch(r"Installing \.\.\. \d+s\r\x1b\[Kdone\n", capsys.readouterr().out)
 
 
-def test_errors_and_exit_code_of_the_command_are_passed_on(capsys):
-    assert run_with_progress("Installing", [sys.executable, "-c", "raise SystemExit('no such package')"]) == 1
-    assert "no such package\n" in capsys.readouterr().out
+def test_errors_and_exit_code_are_passed_on_before_any_library_is_installed():
+    script = [sys.executable, "-S", "-m", "scripts.progress", "Installing"]
+    command = [sys.executable, "-c", "raise SystemExit('no such package')"]
+    result = subprocess.run(
+        [*script, *command], cwd=Path(__file__).parents[3], capture_output=True, text=True, check=False
+    )
+    assert (result.returncode, result.stderr) == (1, "")
+    assert "no such package\n" in result.stdout

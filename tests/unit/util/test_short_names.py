@@ -70,12 +70,3 @@ def test_extend_keeps_the_object_while_no_name_is_new():
     names = ShortNames(GKE.nodes, ["zk-0"])
     assert names.extend(GKE.nodes[:2], []) is names
     assert names.extend(["other"]).groups == (frozenset({*GKE.nodes, "other"}), frozenset({"zk-0"}))
-
-
-def test_shortening_does_not_depend_on_standard_output(monkeypatch):
-    """Textual replaces standard output with an object that has no encoding."""
-    names = [f"my-cluster-zookeeper-{n}" for n in range(3)]
-    with monkeypatch.context() as patch:
-        patch.setattr("sys.stdout", object())
-        short = ShortNames(names).shorten(names[1], 16)
-    assert (len(short) <= 16, short[-2:]) == (True, "-1")

@@ -5,53 +5,46 @@ import json
 import os
 import subprocess
 import sys
-from operator import itemgetter
 from pathlib import Path
 
 import pytest
 
-from zktui.cli.handlers.output import TextColumn, echo_json, format_table
+from tests.unit.cli.terminals import use_terminal
+from zktui.cli.handlers.output import echo, echo_json, echo_stderr
 from zktui.core.kube.unstructured import dump_json
-from zktui.util.terminal import SCREEN_FALLBACK, TEXT_FALLBACK
+from zktui.util import terminal
 
 
-@pytest.mark.parametrize(
-    ("encoding", "text", "written"),
-    [
-        ("ascii", "zk-0 → node-4…", "zk-0 -> node-4..."),
-        ("ascii", "✔ ✓ ✗ ▸ “a” ‘b’ · –", "ok ok x > \"a\" 'b' - -"),
-        ("ascii", "/home/jürgen", "/home/j\\xfcrgen"),
-        ("latin-1", "/home/jürgen → ★", "/home/jürgen -> *"),
-        ("ascii", "␛[31m", "^[[31m"),
-        ("utf-8", "j\udcfcrgen → 日本", "j\\xfcrgen → 日本"),
-        ("ascii", "日", "\\u65e5"),
-    ],
-)
-def test_unencodable_characters_are_transliterated(encoding: str, text: str, written: str) -> None:
-    assert text.encode(encoding, TEXT_FALLBACK).decode(encoding) == written
+def use_encoding(monkeypatch: pytest.MonkeyPatch, encoding: str) -> io.BytesIO:
+    written = io.BytesIO()
+    monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(written, encoding=encoding))
+    terminal.init_streams()
+    return written
 
 
-@pytest.mark.parametrize("text", ["→…⚠✓", "┏━┓┃▁▔▊", "jürgen", "a日本b", "e\u0301"])
-def test_screen_fallback_preserves_character_width(text: str) -> None:
-    columns = sum(2 if c in "日本" else 0 if c == "\u0301" else 1 for c in text)
-    assert len(text.encode("ascii", SCREEN_FALLBACK)) == columns
-
-
-def test_column_width_accounts_for_transliteration(monkeypatch: pytest.MonkeyPatch) -> None:
-    out = io.TextIOWrapper(io.BytesIO(), encoding="ascii", errors=TEXT_FALLBACK)
-    monkeypatch.setattr(sys, "stdout", out)
-    columns = TextColumn("A", itemgetter(0)), TextColumn("B", itemgetter(1))
-    table = format_table([("✓", "x"), ("abc…", "y")], *columns).encode("ascii", TEXT_FALLBACK).decode()
-    assert table.splitlines() == ["A        B", "ok       x", "abc...   y"]
+@pytest.mark.parametrize(("encoding", "expected"), [("utf-8", "j\\udcfcrgen →\n"), ("ascii", "j\\udcfcrgen \\u2192\n")])
+def test_unencodable_characters_are_escaped(encoding: str, expected: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    written = use_encoding(monkeypatch, encoding)
+    echo("j\udcfcrgen →")
+    assert written.getvalue().decode() == expected
 
 
 @pytest.mark.parametrize("encoding", ["ascii", "latin-1", "utf-8"])
-def test_json_is_valid_in_every_locale(encoding: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    raw = io.BytesIO()
-    monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(raw, encoding=encoding, errors=TEXT_FALLBACK))
-    document = {"name": "küche → \udcfc"}
-    echo_json(document)
-    assert json.loads(raw.getvalue().decode()) == document
+@pytest.mark.parametrize("name", ["küche → 🙂", "küche \udcfc"])
+def test_json_is_valid_in_every_encoding(encoding: str, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    written = use_encoding(monkeypatch, encoding)
+    echo_json({"name": name})
+    assert json.loads(written.getvalue().decode()) == {"name": name}
+
+
+def test_plain_mode_replaces_symbols_on_both_streams_but_not_in_json(capsys, monkeypatch) -> None:
+    use_terminal(monkeypatch)
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+    monkeypatch.setattr(terminal, "_plain", True)
+    echo("✓ “a”")
+    echo_json("“a”")
+    echo_stderr("→ b")
+    assert capsys.readouterr() == ('ok "a"\n"“a”"\n', "-> b\n")
 
 
 def test_json_keeps_non_ascii_text_if_encodable() -> None:

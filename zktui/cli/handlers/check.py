@@ -1,12 +1,10 @@
 """`zktui check`: run the checks of the tutorial's chapters, and print a summary and the problems."""
 
-import os
-import shutil
 import sys
 from collections.abc import Sequence
 
 from zktui.cli.handlers.document import format_for_stdout
-from zktui.cli.handlers.output import echo, echo_json
+from zktui.cli.handlers.output import echo, echo_json, echo_stderr, show_activity
 from zktui.cli.handlers.select_ensemble import require_ensembles
 from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.zookeeper.types import Ensemble
@@ -41,13 +39,12 @@ async def run_check(
 
     def on_progress(ensemble: Ensemble, step: str) -> None:
         if output != "json":
-            _show_status(f"Checking {ensemble.namespace}/{ensemble.name}: {step}")
+            _show_step(f"Checking {ensemble.namespace}/{ensemble.name}: {step}")
 
     try:
         reports = await session.inspector.inspect_all([view.ensemble for view in views], selected, on_progress)
     finally:
-        if output != "json":
-            _show_status("")
+        terminal.erase_status()
 
     if output == "json":
         entries: list[JsonValue] = [build_report_json(report) for report in reports]
@@ -57,15 +54,12 @@ async def run_check(
     return get_exit_code(reports)
 
 
-def _show_status(text: str) -> None:
-    """Replace the status line on stderr, if that is a terminal. Plain mode does not move the cursor, and adds lines."""
-    if not sys.stderr.isatty():
-        return
-    if terminal.is_plain() or os.environ.get("TERM") == "dumb":
-        terminal.write_stderr(f"{sanitize(text)}\n" if text else "")
-    else:
-        width = shutil.get_terminal_size().columns - 1
-        terminal.write_stderr(f"\r\x1b[K{sanitize(text)[:width]}")
+def _show_step(text: str) -> None:
+    """Show the step on standard error. A terminal that cannot redraw a line, as in plain mode, gets one for each."""
+    if terminal.get_status_width(sys.stderr):
+        show_activity(text)
+    elif sys.stderr.isatty():
+        echo_stderr(sanitize(text))
 
 
 def parse_chapters(names: Sequence[str]) -> tuple[Chapter, ...]:

@@ -4,6 +4,7 @@ import sys
 
 from zktui.cli.handlers.output import TextColumn, echo_stderr, format_table
 from zktui.cli.styled_text import format_fields, format_line, format_paragraph, get_styled_width
+from zktui.util.cells import measure_width
 from zktui.util.document import (
     Block,
     Command,
@@ -18,7 +19,6 @@ from zktui.util.document import (
     split_text,
     to_raw_text,
 )
-from zktui.util.terminal import display_width
 from zktui.util.text import sanitize
 
 INDENT = "  "
@@ -67,7 +67,7 @@ def _format_hint(hint: Hint, indent: str, width: int | None) -> str:
     head = f"{indent}→ "
     purpose = f"To {hint.action}:"
     command = Styled(hint.command, TextStyle.STRONG)
-    if width is None or display_width(sanitize(f"{head}{purpose} {hint.command}")) <= width:
+    if width is None or measure_width(sanitize(f"{head}{purpose} {hint.command}")) <= width:
         return format_line((head, purpose, " ", command), width)
     return f"{format_paragraph(purpose, width, head=head)}\n{indent}{INDENT}{format_line(command, width)}"
 

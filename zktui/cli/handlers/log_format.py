@@ -4,30 +4,28 @@ import sys
 from collections.abc import Callable, Sequence
 from itertools import cycle
 
+from zktui.cli.styled_text import colorize
 from zktui.core.kube.unstructured import dump_json
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel, parse_log_line
 from zktui.logs.markers import split_marker
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import StampFormatter
-from zktui.util import terminal
+from zktui.util.cells import measure_width
 from zktui.util.text import sanitize, sanitize_all
 
 LinesFormatter = Callable[[Sequence[LogLine | None]], list[str]]
 """Turns log lines into output lines. None stands for a gap of omitted lines."""
 
 _TAB_WIDTH = 8
-_DIM = 2
-_RED = 31
-_YELLOW = 33
-_MEMBER_COLORS = (36, 35, 34, 96, 95, 94)
-"""ANSI colors for member names. Green, yellow and red are left out because they indicate a status."""
+_MEMBER_COLORS = ("cyan", "magenta", "blue", "bright_cyan", "bright_magenta", "bright_blue")
+"""Green, yellow and red are left out because they indicate a status."""
 _LEVEL_COLORS = {
-    LogLevel.WARN: _YELLOW,
-    LogLevel.ERROR: _RED,
-    LogLevel.FATAL: _RED,
-    LogLevel.DEBUG: _DIM,
-    LogLevel.TRACE: _DIM,
+    LogLevel.WARN: "yellow",
+    LogLevel.ERROR: "red",
+    LogLevel.FATAL: "red",
+    LogLevel.DEBUG: "dim",
+    LogLevel.TRACE: "dim",
 }
 
 
@@ -38,9 +36,9 @@ class TextFormatter:
         self._pattern = pattern
         self._use_color = use_color
         self._stamps = StampFormatter(utc=utc)
-        self._name_width = max((terminal.display_width(sanitize(name)) for name in names), default=0)
+        self._name_width = max((measure_width(sanitize(name)) for name in names), default=0)
         self._member_colors = dict(zip(names, cycle(_MEMBER_COLORS)))
-        self._level_labels = {level: self._colorize(f"{level:<5}", _LEVEL_COLORS.get(level, 0)) for level in LogLevel}
+        self._level_labels = {level: self._colorize(f"{level:<5}", _LEVEL_COLORS.get(level)) for level in LogLevel}
 
     def format_lines(self, lines: Sequence[LogLine | None]) -> list[str]:
         """Format the lines a column at a time, which is much faster than a line at a time."""
@@ -77,27 +75,27 @@ class TextFormatter:
         return bodies
 
     def _format_marker(self, marker: LogLine) -> str:
-        return self._colorize(f"── {sanitize(split_marker(marker)[1])} ──", _YELLOW)
+        return self._colorize(f"── {sanitize(split_marker(marker)[1])} ──", "yellow")
 
     def _format_name(self, pod: str) -> str:
         name = sanitize(pod)
-        padding = " " * (self._name_width - terminal.display_width(name))
-        return self._colorize(name, self._member_colors.get(pod, 0)) + padding
+        padding = " " * (self._name_width - measure_width(name))
+        return self._colorize(name, self._member_colors.get(pod)) + padding
 
-    def _colorize(self, text: str, code: int) -> str:
-        return f"\x1b[{code}m{text}\x1b[0m" if self._use_color and code and text else text
+    def _colorize(self, text: str, style: str | None) -> str:
+        return colorize(text, style) if self._use_color and style else text
 
     def _dim(self, texts: Sequence[str]) -> Sequence[str]:
-        return [self._colorize(text, _DIM) for text in texts] if self._use_color else texts
+        return [self._colorize(text, "dim") for text in texts] if self._use_color else texts
 
     def _highlight(self, text: str, level: LogLevel) -> str:
         """Return the text in its level's color, with the search matches in reverse video."""
-        color = _LEVEL_COLORS.get(level, 0)
+        color = _LEVEL_COLORS.get(level)
         parts: list[str] = []
         position = 0
         spans = self._pattern.find_spans(text) if self._pattern else ()
         for start, end in spans:
-            parts += [self._colorize(text[position:start], color), f"\x1b[7m{text[start:end]}\x1b[0m"]
+            parts += [self._colorize(text[position:start], color), colorize(text[start:end], "reverse")]
             position = end
         return "".join([*parts, self._colorize(text[position:], color)])
 
@@ -105,7 +103,7 @@ class TextFormatter:
 def build_json_formatter(namespace: str) -> LinesFormatter:
     """Return a formatter that renders each entry as one JSON object, including its original text."""
     # JSON does not escape C1 control characters, and a terminal would interpret them.
-    ascii_only = not terminal.supports_unicode() or sys.stdout.isatty()
+    ascii_only = sys.stdout.isatty()
 
     def format_line(line: LogLine) -> str:
         fields = {"time": line.stamp or None, "namespace": namespace, "pod": line.pod or None, "uid": line.uid or None}

@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from zktui.cli.handlers.console import handle_interrupts
 from zktui.cli.handlers.log_format import LinesFormatter, TextFormatter, build_json_formatter
-from zktui.cli.handlers.output import echo, warn
+from zktui.cli.handlers.output import echo, echo_utf8, warn
 from zktui.cli.handlers.select_ensemble import find_ensembles, select_ensemble
 from zktui.cli.styled_text import should_use_color
 from zktui.core.cache.view import EnsembleView
@@ -178,6 +178,7 @@ class _LogPrinter:
         log_filter = LogFilter(pattern, level=request.level, hidden_pods=hidden, show_polls=request.health_checks)
         self._filter = StreamFilter(log_filter, request.around)
         names = [member.pod.name for member in view.members if member.pod.name not in hidden]
+        self._echo = echo_utf8 if request.output == "json" else echo
         self._format_lines: LinesFormatter = (
             build_json_formatter(view.ensemble.namespace)
             if request.output == "json"
@@ -191,7 +192,7 @@ class _LogPrinter:
             self.done = bool(lines) and not in_range
             lines = in_range
         if output := self._format_lines(self._filter.feed(redact_lines(lines))):
-            echo("\n".join(output))
+            self._echo("\n".join(output))
         self.done = self.done or terminal.is_stdout_lost()
         return not self.done
 

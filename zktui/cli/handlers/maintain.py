@@ -28,6 +28,7 @@ from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.session import Session
 from zktui.util import terminal
+from zktui.util.cells import measure_width
 from zktui.util.document import BULLET, Block, Paragraph, Section, Styled, Table, Text, split_text, to_raw_text
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -41,7 +42,6 @@ from zktui.util.errors import (
 from zktui.util.natsort import natural_sort_key
 from zktui.util.short_names import COMPACT_WIDTH, ShortNames
 from zktui.util.structs import replace
-from zktui.util.terminal import display_width
 from zktui.util.text import sanitize, summarize_names
 
 OutputFormat = Literal["text", "json", "jsonl"]
@@ -207,13 +207,13 @@ def _fit_block(block: Block, width: int, names: ShortNames) -> Block:
     def measure_excess(candidate: Block) -> int:
         section = Section(" ", (candidate,))  # The title makes the block indented.
         lines = format_document((section,)).split("\n")
-        return max(map(display_width, lines)) - width
+        return max(map(measure_width, lines)) - width
 
     if isinstance(block, Table):
         return next((table for table in _iter_narrower_tables(block, names) if measure_excess(table) <= 0), block)
     if isinstance(block, Paragraph) and block.mark == BULLET:
         text = to_raw_text(block.text)
-        room = display_width(text) - measure_excess(block)
+        room = measure_width(text) - measure_excess(block)
         return replace(block, text=names.fit([text], room, can_wrap=True)[0])
     return block
 

@@ -17,6 +17,7 @@ from zktui.cli.styled_text import (
 )
 from zktui.core.kube.unstructured import dump_json
 from zktui.util import terminal
+from zktui.util.cells import cut_to_width, measure_width
 from zktui.util.document import Styled, Text, TextStyle
 from zktui.util.text import format_duration, format_time, sanitize
 lazy from zktui.maintenance.model.run import JsonValue
@@ -103,8 +104,12 @@ def echo_event(timestamp: float, text: Text) -> None:
 
 
 def echo_json(document: JsonValue, *, indent: int | None = None) -> None:
-    """Print a JSON document as UTF-8, or as ASCII if the locale has another encoding."""
-    echo(dump_json(document, ascii_only=not terminal.supports_unicode(), indent=indent))
+    echo_utf8(dump_json(document, indent=indent))
+
+
+def echo_utf8(text: str) -> None:
+    """Write lines of JSON, which another encoding's escapes or plain mode's replacements would make invalid."""
+    terminal.write_stdout_bytes(text.encode() + b"\n")
 
 
 def warn(text: str) -> None:
@@ -115,6 +120,11 @@ def warn(text: str) -> None:
 def echo_stderr(text: str) -> None:
     """Write lines to standard error as they are."""
     terminal.write_stderr(text + "\n")
+
+
+def show_activity(text: str) -> None:
+    """Show the text in an updating line on standard error, if that is a terminal that can redraw one."""
+    terminal.show_status(cut_to_width(sanitize(text), terminal.get_status_width(sys.stderr)), sys.stderr)
 
 
 class ProgressPrinter:
@@ -139,12 +149,12 @@ class ProgressPrinter:
         That happens once for each `topic`, and then as a rare reminder.
         """
         now = self._now()
-        width = terminal.get_status_width() if redraw else 0
+        width = terminal.get_status_width(sys.stdout) if redraw else 0
         lines = [sanitize(line) for line in lines]
         elapsed = format_duration(int(now - self._began_at))
         text = " ".join(line.strip() for line in lines)
         status = f"{elapsed:>8}  {text}"
-        is_cut = terminal.display_width(status) > width
+        is_cut = measure_width(status) > width
 
         limit = max(usual, WAIT_REMINDER_INTERVAL) if topic == self._printed_topic else usual
         if usual == math.inf:
@@ -154,13 +164,4 @@ class ProgressPrinter:
             self._printed_at = now
             self._printed_topic = topic
 
-        terminal.show_status(_cut_to_width(status, width) if is_cut else status)
-
-
-def _cut_to_width(text: str, width: int) -> str:
-    """Return the longest start of the text that fits into `width` cells with an ellipsis, or "" if none does."""
-    for length in range(width, 0, -1):
-        shortened = f"{text[:length]}…"
-        if terminal.display_width(shortened) <= width:
-            return shortened
-    return ""
+        terminal.show_status(cut_to_width(status, width), sys.stdout)

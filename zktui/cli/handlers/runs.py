@@ -9,7 +9,7 @@ from typing import Literal
 from msgspec import Struct
 
 from zktui.cli.handlers.document import format_document, warn_with_document
-from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
+from zktui.cli.handlers.output import TextColumn, echo, echo_json, echo_utf8, format_table, warn
 from zktui.cli.styled_text import format_paragraph, get_styled_width
 from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.model.outcome import RunOutcome
@@ -151,7 +151,7 @@ def _print_report(run: PastRun, request: RunsRequest) -> int:
     if request.output == "json":
         echo_json(encode_report(run.report), indent=2)
     elif request.output == "jsonl":
-        echo(to_jsonl(run.report).rstrip("\n"))
+        echo_utf8(to_jsonl(run.report).rstrip("\n"))
     else:
         echo(_format_report(run.report, verbose=request.verbose))
     return EXIT_OK

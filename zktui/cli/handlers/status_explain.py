@@ -5,10 +5,11 @@ This reads all pods, because the store keeps only those that run ZooKeeper.
 
 import asyncio
 import re
-import textwrap
+import sys
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from zktui.cli.styled_text import format_paragraph, get_styled_width
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.discovery.detect import Detection, detect_server, non_detection_reason, runs_keeper
 from zktui.core.interfaces import Rejection, Success
@@ -21,7 +22,6 @@ lazy from zktui.maintenance.model.run import JsonValue
 
 type JsonObject = dict[str, JsonValue]
 
-WRAP_WIDTH = 80
 _ZOOKEEPER_HINT_PATTERN = re.compile(r"zoo-?keeper|\bzk|\b2181\b", re.IGNORECASE)
 
 
@@ -72,7 +72,6 @@ class DetectionReport(NamedTuple):
     """The reason why the pods could not be read, or ""."""
 
     def format_text(self, view: ClusterView) -> str:
-        """Format the report within 80 columns, as far as the names allow."""
         return "\n".join(_format_report(self, _index_members(view)))
 
     def build_documents(self, view: ClusterView) -> list[JsonValue] | None:
@@ -243,18 +242,7 @@ def _format_name(workload: Workload) -> str:
 
 
 def _wrap(text: str, depth: int = 0) -> str:
-    """Wrap the text at this indentation depth, with a hanging indent."""
-    indent = "  " * depth
-    hanging_indent = "  " * (depth + 1)
-    lines = textwrap.wrap(
-        sanitize(text),
-        WRAP_WIDTH,
-        initial_indent=indent,
-        subsequent_indent=hanging_indent,
-        break_long_words=False,
-        break_on_hyphens=False,
-    )
-    return "\n".join(lines)
+    return format_paragraph(text, get_styled_width(sys.stdout), head="  " * depth)
 
 
 # --- JSON output ------------------------------------------------------------------------------------------------------

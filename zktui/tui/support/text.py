@@ -7,12 +7,13 @@ nothing from a cluster is interpreted as markup or as an escape sequence.
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Literal, NamedTuple
 
-from rich.cells import cell_len, set_cell_size
+from rich.cells import set_cell_size
 from rich.segment import Segment
 from rich.style import Style as RichStyle
 from textual.content import Content
 
 from zktui.tui.support.theme import Tone
+from zktui.util.cells import cut_to_width, measure_width
 from zktui.util.short_names import COMPACT_WIDTH, ShortNames
 from zktui.util.text import sanitize
 
@@ -36,16 +37,11 @@ def join_spans(separator: Span, groups: Iterable[Sequence[Span]]) -> list[Span]:
     return joined
 
 
-def measure_width(text: str) -> int:
-    """Return the width of printable text in terminal cells. A wide character takes two."""
-    return len(text) if text.isascii() else cell_len(text)
-
-
 def fit_to_width(text: str, width: int, align: Align = "left") -> str:
     """Pad printable text to exactly `width` cells, or truncate it with a trailing ellipsis."""
     length = measure_width(text)
     if length > width:
-        return set_cell_size(text, width - 1) + "…" if width > 0 else ""
+        return cut_to_width(text, width)
     pad = " " * (width - length)
     return pad + text if align == "right" else text + pad
 

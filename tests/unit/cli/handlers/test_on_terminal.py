@@ -54,7 +54,7 @@ async def test_run_and_its_report_are_colored_and_wrapped(tmp_path, capsys, monk
     harness = make_work_harness(tmp_path)
     engine = await start_run(harness, ("node-2",), REBOOT)
     use_terminal(monkeypatch, columns=50)
-    monkeypatch.setattr("zktui.util.terminal.get_status_width", lambda: 0)
+    monkeypatch.setattr("zktui.util.terminal.get_status_width", lambda _: 0)
 
     await harness.run_until_complete(RunFollower(engine, jsonl=False).follow(), 3000)
     progress = capsys.readouterr().out

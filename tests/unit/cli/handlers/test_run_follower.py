@@ -117,7 +117,7 @@ async def test_cut_ssh_connection_prompts_only_if_the_node_stays_up(tmp_path, fo
 
 
 def test_updating_line_fits_the_terminal_and_is_erased_by_any_output(monkeypatch, capsys):
-    monkeypatch.setattr(terminal, "get_status_width", lambda: 20)
+    monkeypatch.setattr(terminal, "get_status_width", lambda _: 20)
     printer = ProgressPrinter(lambda: 0.0)
     for text in ("short", "short", "\x1b" + "漢" * 30):
         printer.show_wait([text], "topic", math.inf)

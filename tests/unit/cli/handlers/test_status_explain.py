@@ -7,6 +7,7 @@ import pytest
 
 from tests.ui.fakes import FakeWorld
 from tests.unit.cli.handlers.status_helpers import make_session
+from tests.unit.cli.terminals import use_terminal
 from zktui.cli.handlers.status import run_status
 from zktui.core.interfaces.deltas import Reset, SourceKind
 from zktui.core.kube.overrides import Override, OverrideRule, OverrideValue
@@ -18,7 +19,8 @@ def extract_section(text: str, title: str) -> str:
     return " ".join(text.partition(f"{title}\n")[2].partition("\n\n")[0].split())
 
 
-async def test_explain_classifies_each_workload(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+async def test_explain_classifies_each_workload(tmp_path, capsys, monkeypatch) -> None:
+    use_terminal(monkeypatch, columns=80)
     world = FakeWorld()
     world.set_ensemble()
     override = Override(zookeeper=OverrideValue(True, "config.toml line 3: zookeeper = true"))

@@ -35,8 +35,8 @@ class OutputWriter:
             self.flush()
 
     def write_json(self, document: dict[str, object]) -> None:
-        """Write one JSON object on its own line."""
-        self._parts.append(dump_json(document, ascii_only=not terminal.supports_unicode()) + "\n")
+        """Write one JSON object on its own line. A terminal gets ASCII, because it would interpret C1 controls."""
+        self._parts.append(dump_json(document, ascii_only=self.is_terminal) + "\n")
         self._size += 100
         if self._size >= _BUFFER_SIZE or time.monotonic() >= self._flush_at:
             self.flush()
