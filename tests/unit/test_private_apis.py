@@ -38,11 +38,16 @@ def is_private(name: str) -> bool:
     return re.fullmatch(PRIVATE_NAME_REGEX, name) is not None
 
 
+def is_private_global(node: ast.Attribute, library: str) -> bool:
+    return isinstance(node.value, ast.Name) and node.value.id == library and is_private(node.attr)
+
+
 @cache
 def find_library_members(library: str) -> frozenset[str]:
     """Return the private members of all the library's classes."""
-    directory = Path(inspect.getfile(importlib.import_module(library))).parent
-    sources = (path.read_text("utf-8") for path in directory.rglob("*.py") if "tests" not in path.parts[-3:])
+    file = Path(inspect.getfile(importlib.import_module(library)))
+    paths = file.parent.rglob("*.py") if file.name == "__init__.py" else [file]
+    sources = (path.read_text() for path in paths if "tests" not in path.parts[-3:])
     return frozenset(name for source in sources for name in MEMBER_PATTERN.findall(source)) - NAMED_TUPLE_API
 
 
@@ -51,7 +56,7 @@ def find_class_members(cls: type) -> frozenset[str]:
     """Return the private members that the class defines, or uses on itself."""
     path = Path(inspect.getfile(cls))
     node = next(node for node in parse(path) if isinstance(node, ast.ClassDef) and node.name == cls.__name__)
-    body = "\n".join(path.read_text("utf-8").splitlines()[node.lineno : node.end_lineno])
+    body = "\n".join(path.read_text().splitlines()[node.lineno : node.end_lineno])
     return frozenset(OWN_MEMBER_PATTERN.findall(body))
 
 
@@ -59,7 +64,7 @@ def find_class_members(cls: type) -> frozenset[str]:
 def parse(path: Path) -> list[ast.AST]:
     """Return the nodes that can name a private member."""
     kinds = (ast.Import, ast.ImportFrom, ast.Attribute, ast.Constant, ast.ClassDef)
-    return [node for node in ast.walk(ast.parse(path.read_text("utf-8"))) if isinstance(node, kinds)]
+    return [node for node in ast.walk(ast.parse(path.read_text())) if isinstance(node, kinds)]
 
 
 def get_package(cls: type) -> str:
@@ -88,12 +93,12 @@ def find_accesses(module: ModuleType, library: str) -> Iterator[str]:
     for node in parse(Path(inspect.getfile(module))):
         if (
             isinstance(node, ast.Attribute)
-            and node.attr in find_library_members(library)
+            and (node.attr in find_library_members(library) or is_private_global(node, library))
             and node.attr not in own_methods
         ):
             owner = ast.unparse(node.value)
             is_standard_module = owner in sys.stdlib_module_names and inspect.ismodule(vars(module).get(owner))
-            if owner not in ("self", "cls", "super()") and not is_standard_module:
+            if owner == library or (owner not in ("self", "cls", "super()") and not is_standard_module):
                 yield f"{module.__name__}:{node.lineno} accesses {ast.unparse(node)}"
         elif isinstance(node, ast.Constant) and node.value in find_library_members(library):
             yield f"{module.__name__}:{node.lineno} names {node.value}"
@@ -129,9 +134,9 @@ def test_only_adapter_uses_private_apis(modules: list[ModuleType], library: str)
     assert not uses, "\n".join([f"Private parts of {library}:", *sorted(uses)])
 
 
-@pytest.mark.parametrize("library", ADAPTERS)
+@pytest.mark.parametrize("library", sorted(ADAPTERS.keys() - sys.stdlib_module_names))
 def test_version_cap_excludes_newer_minor_versions(library: str) -> None:
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     requirements = map(Requirement, [*project["dependencies"], *project["optional-dependencies"]["web"]])
     requirement = next(requirement for requirement in requirements if requirement.name == library.replace("_", "-"))
     installed = Version(importlib.metadata.version(requirement.name))

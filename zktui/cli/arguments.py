@@ -1,4 +1,9 @@
-"""The parser class, shared flags and argument types of all zktui commands."""
+"""The parser class, shared flags and argument types of all zktui commands.
+
+Only this module uses argparse's private names, for what argparse has no public way to do.
+"""
+
+# pyright: reportPrivateUsage=false
 
 import argparse
 import re
@@ -10,7 +15,9 @@ from zktui.util.errors import EXIT_USAGE
 lazy from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Until
 lazy from zktui.util.redact import redact_command
 
-Subparsers = argparse._SubParsersAction  # pyright: ignore[reportPrivateUsage]  # argparse has no public name for it
+Subparsers = argparse._SubParsersAction
+OptionContainer = argparse._ActionsContainer
+"""A parser, or a group of its options."""
 
 PLAIN_HELP = "print plain lines without color or animation, for screen readers and slow connections"
 OUTPUT_HELP = "output format (default: text)"
@@ -51,8 +58,8 @@ class Parser(argparse.ArgumentParser):
         return lines
 
     def group_commands(self, subparsers: Subparsers[Any], groups: Mapping[str, Sequence[str]]) -> None:
-        """List the commands under headings, at the top of the help. argparse has no public way to do so."""
-        entries = subparsers._choices_actions  # pyright: ignore[reportPrivateUsage]
+        """List the commands under headings, at the top of the help."""
+        entries = subparsers._choices_actions
         for heading, names in groups.items():
             group = self.add_argument_group(heading)
             group._group_actions.extend(entry for entry in entries if entry.dest in names)
@@ -118,16 +125,24 @@ def add_command(subparsers: Subparsers[Any], name: str, summary: str, *examples:
 
 def get_subcommands(parser: argparse.ArgumentParser) -> dict[str, Parser]:
     """Return the subcommand parsers by name, in display order."""
-    for action in parser._actions:  # pyright: ignore[reportPrivateUsage]  # argparse has no public accessor
+    for action in parser._actions:
         if isinstance(action, Subparsers):
             return dict(action.choices)  # pyright: ignore[reportUnknownArgumentType, reportUnknownMemberType]
     return {}
 
 
-def get_options(parser: argparse.ArgumentParser) -> dict[str, argparse.Action]:
+def get_actions(parser: argparse.ArgumentParser) -> Sequence[argparse.Action]:
+    """Return the parser's own arguments and options, including those that its help omits."""
+    return parser._actions
+
+
+def get_global_actions(parser: Parser) -> Sequence[argparse.Action]:
+    return parser.global_options._group_actions
+
+
+def get_options(parser: argparse.ArgumentParser) -> Mapping[str, argparse.Action]:
     """Return the parser's own options, under each of their names."""
-    actions = parser._actions  # pyright: ignore[reportPrivateUsage]  # argparse has no public accessor
-    return {name: action for action in actions for name in action.option_strings}
+    return parser._option_string_actions
 
 
 def add_global_flags(parser: Parser, *, top_level: bool = False) -> None:

@@ -12,7 +12,7 @@ from typing import Any, cast
 import argcomplete
 from argcomplete.shell_integration import shellcode
 
-from zktui.cli.arguments import get_subcommands
+from zktui.cli.arguments import get_actions, get_subcommands
 from zktui.cli.parser import build_parser
 lazy from zktui.clients.kube.kubeconfig.schema import read_kubeconfig
 lazy from zktui.operations.checks.model import Chapter
@@ -64,7 +64,7 @@ def _skip_exit(_: int) -> None:
 
 def _attach_completers(parser: argparse.ArgumentParser) -> None:
     completers = {"context": _complete_contexts, "namespace": _complete_namespaces, "chapters": _complete_chapters}
-    for action in parser._actions:  # pyright: ignore[reportPrivateUsage]  # argparse has no public accessor
+    for action in get_actions(parser):
         if action.dest in completers:
             cast("Any", action).completer = completers[action.dest]
     for subparser in get_subcommands(parser).values():

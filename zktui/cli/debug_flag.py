@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from pathlib import Path
 
-from zktui.cli.arguments import get_subcommands
+from zktui.cli.arguments import get_options, get_subcommands
 from zktui.util.crash_report import format_versions
 from zktui.util.debug_file import DebugFileHandler
 from zktui.util.debug_log import describe_exception, log_crash, main_log
@@ -47,6 +47,6 @@ def describe_invocation(parser: argparse.ArgumentParser, argv: Sequence[str]) ->
         if subparser := get_subcommands(parser).get(argument):
             parser = subparser
             words.append(argument)
-        elif (flag := argument.partition("=")[0]) in parser._option_string_actions:  # pyright: ignore[reportPrivateUsage]  # argparse has no public accessor
+        elif (flag := argument.partition("=")[0]) in get_options(parser):
             words.append(flag)
     return " ".join(words)

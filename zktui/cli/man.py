@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import msgspec
 
 from zktui import __version__
-from zktui.cli.arguments import Parser, get_subcommands
+from zktui.cli.arguments import Parser, get_actions, get_global_actions, get_subcommands
 from zktui.cli.parser import DESCRIPTION, EXIT_CODES, build_parser
 
 
@@ -18,13 +18,11 @@ class Option(msgspec.Struct, frozen=True):
 
 
 def list_options(parser: Parser) -> list[Option]:
-    """Return the parser's arguments and options. `--help` and the global options are listed only at the top level."""
+    """Return what the parser's help lists. `--help` and the global options are listed only at the top level."""
     is_top_level = " " not in parser.prog
-    # argparse has no public accessor for the actions of a parser or a group.
-    actions = parser._actions  # pyright: ignore[reportPrivateUsage]
-    global_actions = parser.global_options._group_actions  # pyright: ignore[reportPrivateUsage]
+    actions = [action for action in get_actions(parser) if action.help != argparse.SUPPRESS]
     if not is_top_level:
-        actions = [action for action in actions if action.dest != "help" and action not in global_actions]
+        actions = [action for action in actions if action.dest != "help" and action not in get_global_actions(parser)]
     return [Option(_format_invocation(action), _unwrap_help(action.help)) for action in actions if action.help]
 
 
