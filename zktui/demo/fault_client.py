@@ -40,7 +40,7 @@ def call_fault_api(kubeconfig: Path, body: JsonObject | None = None) -> JsonObje
         token = next(entry["user"]["token"] for entry in config["users"] if entry["name"] == DEMO_NAME)
         context = ssl.create_default_context(cadata=base64.b64decode(cluster["certificate-authority-data"]).decode())
         url = urllib.parse.urlsplit(str(cluster["server"]))
-    except (KeyError, TypeError, ValueError, StopIteration, ssl.SSLError, yaml.YAMLError) as exc:
+    except (KeyError, TypeError, ValueError, StopIteration, RecursionError, ssl.SSLError, yaml.YAMLError) as exc:
         raise FaultApiError(f"{kubeconfig} is not a demo cluster's kubeconfig. {KUBECONFIG_HINT}") from exc
     except OSError as exc:
         raise FaultApiError(f"cannot read {kubeconfig}: {exc.strerror}. {KUBECONFIG_HINT}") from exc

@@ -38,6 +38,8 @@ async def test_back_returns_to_previous_znode(world: FakeWorld, session: Session
 
 
 async def test_bookmarks_persist_across_restarts(world: FakeWorld, session: Session) -> None:
+    session.settings.state_dir.mkdir(parents=True, exist_ok=True)
+    (session.settings.state_dir / "bookmarks.json").write_text("[" * 1_000_000)  # a damaged file is replaced
     async with open_znode_pane(world, session, *PATHS) as (driver, pilot):
         await driver.press(pilot, "down", "right", "right", "asterisk")
         assert driver.tree.cursor == "/brokers/ids"

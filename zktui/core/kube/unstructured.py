@@ -5,6 +5,7 @@ typed in `objects`.
 """
 
 import json
+import sys
 from collections.abc import Mapping, Sequence
 from typing import cast
 
@@ -13,6 +14,7 @@ from zktui.util.text import parse_timestamp
 
 Unstructured = Mapping[str, object]
 """A JSON object."""
+MAX_DEPTH = 100
 
 
 def get_nested(document: object, *path: str | int) -> object | None:
@@ -98,11 +100,39 @@ def get_replicas(workload: Unstructured) -> int:
 
 
 def parse_object(encoded: str | bytes) -> Unstructured:
-    """Decode a JSON object. Malformed JSON and values of any other type give an empty object."""
+    """Decode a JSON object. Anything else, and an object that `exceeds_limits`, gives an empty object."""
     try:
-        return get_mapping(json.loads(encoded))
-    except ValueError:
+        document = get_mapping(json.loads(encoded))
+    except ValueError, RecursionError:
         return {}
+    return {} if exceeds_limits(document) else document
+
+
+def exceeds_limits(document: object, max_chars: int = sys.maxsize) -> bool:
+    """Return whether a document nests deeper than `MAX_DEPTH`, or has a longer string or an integer beyond 64 bits.
+
+    Parsers accept documents that are too deep to print or to walk, and integers that `str` and `float` refuse.
+    """
+    values = [document]
+    for _ in range(MAX_DEPTH):
+        children: list[object] = []
+        for value in values:
+            if isinstance(value, dict):
+                children += cast("Unstructured", value).values()
+            elif isinstance(value, list):
+                children += cast("list[object]", value)
+            elif _is_too_long(value, max_chars):
+                return True
+        if not children:
+            return False
+        values = children
+    return True
+
+
+def _is_too_long(value: object, max_chars: int) -> bool:
+    if isinstance(value, int):
+        return value.bit_length() > 64
+    return isinstance(value, str) and len(value) > max_chars
 
 
 def dump_json(document: object, *, ascii_only: bool = False, indent: int | None = None) -> str:

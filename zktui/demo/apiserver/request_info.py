@@ -142,7 +142,7 @@ async def read_body(request: web.Request, kind: str = "") -> Any:
         # A body that is declared as YAML is usually JSON.
         is_yaml = request.content_type.endswith("yaml") and not raw.lstrip().startswith(b"{")
         return yaml.safe_load(raw) if is_yaml else json.loads(raw)
-    except (ValueError, yaml.YAMLError) as exc:
+    except (ValueError, RecursionError, yaml.YAMLError) as exc:
         prefix = f"the object provided is unrecognized (must be of type {kind}): " if kind else ""
         text = raw[:100].decode("utf-8", "replace")
         raise errors.new_bad_request(f"{prefix}couldn't get version/kind; json parse error: {exc} ({text})") from exc

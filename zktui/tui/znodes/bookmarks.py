@@ -2,12 +2,13 @@
 
 import contextlib
 import json
-import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from zktui.core.kube.unstructured import Unstructured, get_strings, parse_object
+from zktui.core.kube.unstructured import get_strings, parse_object
+from zktui.util.atomic_file import write_atomically
 from zktui.util.bounded_read import read_regular_file
+from zktui.znodes.paths import find_path_error
 
 BOOKMARKS_FILE = "bookmarks.json"
 MAX_HISTORY = 100
@@ -60,19 +61,18 @@ class NavigationHistory:
     @property
     def _bookmarks(self) -> list[str]:
         if self._cached_bookmarks is None:
-            paths = get_strings(self._read(), f"{self._cluster} {self._ensemble}")
-            self._cached_bookmarks = [path for path in paths if path.startswith("/")]
+            paths = self._read().get(f"{self._cluster} {self._ensemble}", ())
+            self._cached_bookmarks = [path for path in paths if not find_path_error(path)]
         return self._cached_bookmarks
 
-    def _read(self) -> Unstructured:
+    def _read(self) -> dict[str, Sequence[str]]:
         try:
-            return parse_object(read_regular_file(self._file).decode())
-        except OSError, ValueError:
+            document = parse_object(read_regular_file(self._file))
+        except OSError:
             return {}
+        return {key: get_strings(document, key) for key in document}
 
-    def _write(self, bookmarks: dict[str, object]) -> None:
+    def _write(self, bookmarks: dict[str, Sequence[str]]) -> None:
         """Replace the file atomically, because another zktui process may be reading it."""
         self._file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        temp_file = self._file.with_suffix(f".{os.getpid()}")
-        temp_file.write_text(json.dumps(bookmarks, indent=2), "utf-8")
-        temp_file.replace(self._file)
+        write_atomically(self._file, json.dumps(bookmarks, indent=2).encode(), sync=False)

@@ -183,7 +183,7 @@ def _read_header(file: Path) -> Backup | None:
             created_at=float(header["at"]),
             undone=undone,
         )
-    except OSError, ValueError, TypeError, KeyError, RecursionError:
+    except OSError, ValueError, TypeError, KeyError, OverflowError, RecursionError:
         return None
 
 
@@ -206,7 +206,7 @@ def read_entries(backup: Backup) -> Iterator[BackupEntry | SkippedZnode]:
                     batch = []
                 else:
                     batch.append(_decode_entry(row, number))
-            except ValueError, TypeError, KeyError, AttributeError, RecursionError:
+            except ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError:
                 if line.endswith(b"\n") and line.strip():  # an unfinished last line was never acted on
                     yield SkippedZnode(f"line {number} of backup {backup.id}", "it is damaged")
     yield from batch

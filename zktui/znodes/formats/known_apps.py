@@ -1,11 +1,10 @@
 """Describes the znodes of well-known applications from their path and value, such as `Kafka broker 1`."""
 
-import json
 import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import cast
 
-from zktui.core.kube.unstructured import get_mapping, get_nested
+from zktui.core.kube.unstructured import get_nested, parse_object
 from zktui.util.text import format_count
 
 _HOST_PATTERN = re.compile(r"[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?")
@@ -28,11 +27,7 @@ _Describer = Callable[[re.Match[str], Fields, str], str]
 def _parse_fields(text: str) -> Fields:
     if not text.lstrip().startswith("{") or len(text) > 1 << 20:
         return {}
-    try:
-        document: object = json.loads(text)
-    except ValueError, RecursionError:
-        return {}
-    return get_mapping(document)
+    return parse_object(text)
 
 
 def _format_list(value: object) -> str:

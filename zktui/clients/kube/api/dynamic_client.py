@@ -12,7 +12,7 @@ from zktui.clients.kube.rest.transport import PAGE_SIZE, Query, RetryBudget, Tra
 from zktui.core.interfaces import Reply, Success
 from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import FIELD_MANAGER
-from zktui.core.kube.unstructured import Unstructured, get_text
+from zktui.core.kube.unstructured import MAX_DEPTH, Unstructured, exceeds_limits, get_text
 from zktui.util.concurrency import DaemonThreadPool
 
 APPLY_PATCH = "application/apply-patch+yaml"
@@ -138,4 +138,7 @@ def _build_write_query(*, dry_run: bool) -> Query:
 
 
 def decode_document(data: bytes) -> Unstructured:
-    return _DOCUMENT_DECODER.decode(data)
+    document = _DOCUMENT_DECODER.decode(data)
+    if exceeds_limits(document):
+        raise msgspec.DecodeError(f"it exceeds {MAX_DEPTH} levels of nesting, or has an integer beyond 64 bits")
+    return document

@@ -175,7 +175,7 @@ def parse_voting_view(body: bytes) -> EnsembleConfig | str:
         return format_excerpt(str(reply["error"])) if reply.get("error") else "the response has no current_config"
     servers: list[Server] = []
     for myid, server in view.items():
-        if not myid.isdecimal():
+        if not myid.isdecimal() or len(myid) > 19:
             return f"invalid server id {format_excerpt(myid)}"
         servers.append(Server(int(myid), _parse_host(server), addresses=_parse_addresses(server)))
     return EnsembleConfig(tuple(sorted(servers, key=lambda server: server.myid)), source=SOURCE)

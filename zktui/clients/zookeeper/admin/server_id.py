@@ -1,11 +1,10 @@
 """A server's id within its ensemble, as the server itself reports it."""
 
-import json
 from collections.abc import Iterable
 
 from msgspec import Struct
 
-from zktui.core.kube.unstructured import get_int
+from zktui.core.kube.unstructured import get_int, parse_object
 from zktui.core.zookeeper.types import Server
 
 
@@ -41,8 +40,4 @@ def identity_from_session(session_id: int) -> ServerIdentity:
 
 def parse_configuration(body: bytes) -> ServerIdentity:
     """Parse the server id from the AdminServer's `configuration`. Any input yields an identity."""
-    try:
-        reply: object = json.loads(body)
-    except ValueError:
-        return UNKNOWN_IDENTITY
-    return ServerIdentity(get_int(reply, "server_id"))
+    return ServerIdentity(get_int(parse_object(body), "server_id"))

@@ -93,6 +93,6 @@ class DataDirReader:
         try:
             reply, _ = adminserver.query(self._dialer, self._clock, pod.key, endpoint, "configuration", REQUEST_TIMEOUT)
             configuration = _CONFIGURATION_DECODER.decode(reply)
-        except adminserver.AdminServerError, msgspec.DecodeError, UnicodeDecodeError:
+        except adminserver.AdminServerError, msgspec.DecodeError, UnicodeDecodeError, RecursionError:
             return DataDirs()
         return parse_data_dirs(f"dataDir={configuration.data_dir}\ndataLogDir={configuration.data_log_dir}")
