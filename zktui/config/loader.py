@@ -1,7 +1,7 @@
 """Loads the user's configuration from `$XDG_CONFIG_HOME/zktui/config.toml` or `~/.config/zktui/config.toml`.
 
-The sections are independent. Each error is reported with its line, and everything else still applies. An error that may
-hide a guard also makes the contexts that it may cover read-only.
+An invalid entry is reported with its line, and everything else still applies. If it may hide a guard, the contexts that
+it may cover become read-only. A file that is not valid TOML may hide any guard, so it makes every context read-only.
 
 To add a section, add a case to `_ConfigParser.parse` and a field to `UserConfig`.
 """
@@ -9,30 +9,33 @@ To add a section, add a case to `_ConfigParser.parse` and a field to `UserConfig
 import json
 import re
 import tomllib
-from bisect import bisect_left, bisect_right
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
+from itertools import chain, islice, repeat
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 lazy from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 
-from zktui.config.guards import find_guard_key, infer_scope, infer_scope_from_text, resembles_context, split_name
+from zktui.config.guards import find_guard_key, infer_scope, resembles_context, split_name
 from zktui.config.settings import EVERY_CONTEXT, ContextSettings, ReadOnlyRule, ScreenSettings, UserConfig, is_absent
 from zktui.core.kube.overrides import OVERRIDE_KEYS, OverrideRule, parse_override
-from zktui.core.kube.unstructured import get_mapping
+from zktui.core.kube.unstructured import MAX_DEPTH, exceeds_limits, get_mapping
 from zktui.util.bounded_read import TooLargeError, read_file
 from zktui.util.redact import redact_secrets
 from zktui.util.text import format_path, sanitize
 
 MAX_CONFIG_BYTES = 1 << 16
 """No handwritten configuration is larger than this."""
+MAX_STRING_CHARS = 1_000
+"""Compiling a name with wildcards can take quadratic time."""
+_MAX_ERRORS_PER_CONTEXT = 20
+_INVALID_VALUE_ADVICE = "Invalid value: strings need quotes, true and false are lowercase, and a list ends with ]"
 
 _SELECTOR_KEYS = ("name", "namespace", "context")
 """The keys that select the workloads to which an entry applies."""
-_INCOMPLETE_SUFFIX = "(at end of document)"
-"""The end of a tomllib error about a text that more lines might complete."""
 
 
 class _Validator(Struct, frozen=True):
@@ -48,10 +51,8 @@ def _is_time_zone(value: object) -> bool:
 
 
 _SECTIONS = ("workload", "screen", "keys", "context")
-_REPAIRABLE_HEADER_PATTERN = re.compile(r"\s*\[+\s*(screen|keys|context)\s*\]")
-_BOOLEAN_PATTERN = re.compile(r"^[^=]*=\s*+(true|false)\s*+(?:#|$)", re.IGNORECASE)
-_MAX_REPAIRS = 50
-"""After this many warnings, sections are no longer repaired line by line."""
+_HEADER_PATTERN = re.compile(r"""\s*+\[[\s\["']*+([^\s\]."']++)""")
+_ASSIGNMENT_PATTERN = re.compile(r"""\s*+["']?([^\s="']++)["']?\s*+=""")
 _GUARD_KEYS = ("read_only", "confirm")
 _BANNER_COLORS = ("red", "yellow", "green", "blue", "magenta")
 _KEY_NAME_PATTERN = re.compile(
@@ -96,7 +97,23 @@ def read_config(path: Path) -> UserConfig:
         return _reject_encoding(name, data, offset=error.start)
     if b"\0" in data:  # UTF-16 without a byte-order mark is valid UTF-8 that is full of NULs.
         return _reject_encoding(name, data, offset=data.index(b"\0"))
-    return _ConfigParser(name).parse(text)
+    return _parse_text(name, text)
+
+
+def _parse_text(name: str, text: str) -> UserConfig:
+    try:
+        document = tomllib.loads(text)
+    except tomllib.TOMLDecodeError as error:
+        cause = error.msg.replace("Invalid value", _INVALID_VALUE_ADVICE)
+        problem = f"line {error.lineno}, column {error.colno} is not valid TOML ({cause})"
+        return _reject_file(name, problem, "fix the syntax there")
+    except ValueError, RecursionError:
+        document = None
+
+    if document is None or exceeds_limits(document, MAX_STRING_CHARS):
+        problem = f"a value exceeds {MAX_DEPTH} levels of nesting, {MAX_STRING_CHARS:,} characters or 64 bits"
+        return _reject_file(name, problem, "correct that value")
+    return _ConfigParser(name).parse(_list_tables(document, text))
 
 
 def _reject_encoding(name: str, data: bytes, *, offset: int) -> UserConfig:
@@ -107,8 +124,8 @@ def _reject_encoding(name: str, data: bytes, *, offset: int) -> UserConfig:
 def _reject_file(name: str, problem: str, remedy: str) -> UserConfig:
     reason = f"zktui is read-only because {name} cannot be read: {problem}; {remedy} to make changes."
     return UserConfig(
-        warnings=(sanitize(f"{name} was ignored: {problem}. {_describe_effect(EVERY_CONTEXT)}"),),
-        guard_errors=(ReadOnlyRule(EVERY_CONTEXT, sanitize(reason)),),
+        warnings=(_redact_and_sanitize(f"{name} was ignored: {problem}. {_describe_effect(EVERY_CONTEXT)}"),),
+        guard_errors=(ReadOnlyRule(EVERY_CONTEXT, _redact_and_sanitize(reason)),),
     )
 
 
@@ -119,19 +136,44 @@ def _describe_effect(pattern: str) -> str:
     return f"{contexts} read-only until this is fixed"
 
 
+class _Location(NamedTuple):
+    """Where a section and its keys are. tomllib does not tell, so this is a guess that serves only for messages."""
+
+    line: int
+    key_lines: Mapping[str, int]
+
+
 class _Table(NamedTuple):
-    """One section of the file, with its position and its source lines."""
+    """One section of the file, or a key above the first section."""
 
     name: str
     value: object
-    line: int
-    text: Sequence[str]
+    location: _Location
     is_array: bool
     """Whether the header has double brackets."""
 
     def find_key_line(self, key: str) -> int:
-        pattern = re.compile(rf"""\s*["']?{re.escape(key)}["']?\s*=""")
-        return self.line + next((i for i, line in enumerate(self.text) if pattern.match(line)), 0)
+        return self.location.key_lines.get(key, self.location.line)
+
+
+def _list_tables(document: Mapping[str, object], text: str) -> list[_Table]:
+    """Return the file's sections from top to bottom."""
+    top_keys: dict[str, int] = {}
+    sections = defaultdict[str, list[_Location]](list)
+    key_lines = top_keys
+    for number, line in enumerate(text.split("\n"), 1):
+        if header := _HEADER_PATTERN.match(line):
+            key_lines = {}
+            sections[header[1]].append(_Location(number, key_lines))
+        elif assignment := _ASSIGNMENT_PATTERN.match(line):
+            key_lines.setdefault(assignment[1], number)
+
+    tables: list[_Table] = []
+    for name, value in document.items():
+        locations = chain(sections[name], repeat(_Location(top_keys.get(name, 1), {})))
+        for entry, location in zip(_as_list(value), locations, strict=False):
+            tables.append(_Table(name, entry, location, is_array=isinstance(value, list)))
+    return sorted(tables, key=lambda table: table.location.line)
 
 
 class _ConfigParser:
@@ -141,13 +183,13 @@ class _ConfigParser:
         self._guard_errors: list[ReadOnlyRule] = []
         self._read_only_sections: list[ReadOnlyRule] = []
 
-    def parse(self, text: str) -> UserConfig:
+    def parse(self, tables: Sequence[_Table]) -> UserConfig:
         rules: list[OverrideRule] = []
         contexts: list[ContextSettings] = []
         screen = ScreenSettings()
         keys: dict[str, str] = {}
 
-        for table in self._iter_tables(text):
+        for table in tables:
             is_rejected = table.name != "context" and self._reject_misplaced_guard(table)
             match table.name:
                 case "workload":
@@ -200,7 +242,7 @@ class _ConfigParser:
     def _parse_context(self, table: _Table) -> Iterator[ContextSettings]:
         """Yield the valid part of a context section, and record each of its errors as a guard error."""
         entry = get_mapping(table.value)
-        for line, problem in _find_context_errors(table):
+        for line, problem in islice(_find_context_errors(table), _MAX_ERRORS_PER_CONTEXT):
             self._reject(line, problem, infer_scope(entry))
 
         valid: dict[str, Any] = {}
@@ -285,7 +327,8 @@ class _ConfigParser:
 
         if not any(key in entry for key in OVERRIDE_KEYS):
             name = _format_value(entry["name"])
-            self._warn(table.line, f"[[workload]] for {name} has no settings; add one of {', '.join(OVERRIDE_KEYS)}")
+            problem = f"[[workload]] for {name} has no settings; add one of {', '.join(OVERRIDE_KEYS)}"
+            self._warn(table.location.line, problem)
             return
 
         override = parse_override(
@@ -298,82 +341,6 @@ class _ConfigParser:
             namespace=str(selectors["namespace"][0]),
             context=str(selectors["context"][0]),
         )
-
-    def _iter_tables(self, text: str) -> Iterator[_Table]:
-        """Parse each section separately, so that an error in one does not affect the others."""
-        lines = text.replace("\r\n", "\n").split("\n")
-        headers = [index for index, line in enumerate(lines) if line.lstrip().startswith("[")]
-        boundaries = [*headers, len(lines)]
-
-        start = 0
-        while start < len(lines):
-            possible_ends = boundaries[bisect_right(boundaries, start) :]
-            parsed, end = _parse_section(lines, start, possible_ends)
-            if isinstance(parsed, str):
-                if self._recover_from_syntax_error(lines, start, end, error=parsed):
-                    continue
-            else:
-                section = lines[start:end]
-                for name, value in parsed.items():
-                    for entry in _as_list(value):
-                        yield _Table(name, entry, line=start + 1, text=section, is_array=isinstance(value, list))
-            start = end
-
-    def _recover_from_syntax_error(self, file_lines: list[str], start: int, end: int, error: str) -> bool:
-        """Report a syntax error. Return whether its line was blanked, so that the section can be parsed again."""
-        lines = file_lines[start:end]
-        message, _, location = error.partition(" (at ")
-        offset = _find_error_offset(lines, location)
-
-        boolean = _BOOLEAN_PATTERN.search("".join(lines[offset : offset + 1]))
-        advice = f"{boolean[1]} must be {boolean[1].lower()}, in lowercase" if boolean else "strings need quotes"
-        message = message.replace("Invalid value", f"Invalid value ({advice})")
-        is_skippable = (
-            0 < offset < len(lines)
-            and bool(lines[offset].strip() and _REPAIRABLE_HEADER_PATTERN.match(lines[0]))
-            and len(self._warnings) < _MAX_REPAIRS
-        )
-
-        if (pattern := infer_scope_from_text(lines)) is not None:
-            self._reject(start + offset + 1, message, pattern)
-        else:
-            outcome = "This line is ignored" if is_skippable else f"The section at line {start + 1} is ignored"
-            self._warnings.append(self._format_at_line(start + offset + 1, f"{message}. {outcome}"))
-        if is_skippable:
-            file_lines[start + offset] = ""
-        return is_skippable
-
-
-def _parse_section(
-    lines: Sequence[str], start: int, possible_ends: Sequence[int]
-) -> tuple[Mapping[str, object] | str, int]:
-    """Return the parsed section at `start` and its end, or else the error message for the first end and that end.
-
-    Later ends are tried because a multi-line array or string can contain a line that only looks like a section header.
-    """
-    errors: list[str] = []
-    for end in possible_ends:
-        parsed = _parse_toml(lines[start:end])
-        if not isinstance(parsed, str):
-            return parsed, end
-        errors.append(parsed)
-        if not parsed.endswith(_INCOMPLETE_SUFFIX):
-            break
-    return errors[0], possible_ends[0]
-
-
-def _find_error_offset(lines: Sequence[str], location: str) -> int:
-    """Return the index of the line with a syntax error, given the location in tomllib's message."""
-    if location.startswith("line "):
-        return int(location.removeprefix("line ").partition(",")[0]) - 1
-
-    def follows_invalid_text(index: int) -> bool:
-        return isinstance(_parse_toml(lines[:index]), str)
-
-    # Something is unclosed, so blame the last assignment that follows valid text.
-    assignments = [index for index, line in enumerate(lines) if "=" in line] or [0]
-    first_invalid = bisect_left(assignments, True, key=follows_invalid_text)
-    return assignments[first_invalid - 1]
 
 
 def _find_context_errors(table: _Table) -> Iterator[tuple[int, str]]:
@@ -400,14 +367,6 @@ _SELECTOR_EXAMPLES = {"name": '"statefulset/zk" or "zk-*"', "namespace": '"defau
 
 def _as_list(value: object) -> list[object]:
     return cast("list[object]", value) if isinstance(value, list) else [value]
-
-
-def _parse_toml(lines: Sequence[str]) -> Mapping[str, object] | str:
-    """Return the parsed lines, or the error message if they are not valid TOML."""
-    try:
-        return tomllib.loads("\n".join((*lines, "")))
-    except (ValueError, RecursionError) as error:  # An overlong integer raises a plain ValueError.
-        return str(error)
 
 
 def _format_suggestion(key: str, known: Sequence[str]) -> str:

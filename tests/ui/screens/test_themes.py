@@ -105,7 +105,7 @@ async def test_guarded_context_requires_its_name_for_changes_but_not_for_stop(se
 
 async def test_invalid_config_lines_are_reported_and_never_remove_guard(session_factory):
     config = session_factory(
-        '[[context]]\nname = "prod"\nbanner = red\nread_only = yes\nconfirm = "no"\n'
+        '[[context]]\nname = "prod"\nbanner = 1\nread_only = "yes"\nconfirm = "no"\n'
         '[[context]]\nname = "*"\nread_only = false\n'
         '[screen]\ntime_zone = "Mars/Base"\nthem = 1\ntheme = "nord"\n[keys]\nf2 = "m"\nf3 = "maintain"\n'
     ).config

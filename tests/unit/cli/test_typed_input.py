@@ -15,7 +15,7 @@ def read_section(tmp_path, name, setting):
     return read_config(tmp_path / "config.toml")
 
 
-@pytest.mark.parametrize("guard", ["read_only = true", "confirm = true", "read_only = True", "readonly = true"])
+@pytest.mark.parametrize("guard", ["read_only = true", "confirm = true", "readonly = true"])
 @pytest.mark.parametrize(
     ("name", "guarded"),
     [("prod-*, staging", "prod-a prod-c staging"), (" staging ", "staging"), ("prod-[a,b],dev,", "prod-a dev")],
@@ -35,7 +35,7 @@ def test_name_that_loses_no_guard_is_accepted(tmp_path, name, setting):
 
 
 def test_capitalized_boolean_is_explained(tmp_path):
-    assert "True must be true" in read_section(tmp_path, "prod", "read_only = True # yes").warnings[0]
+    assert "true and false are lowercase" in read_section(tmp_path, "prod", "read_only = True # yes").warnings[0]
 
 
 def test_node_names_are_accepted_as_kubectl_prints_them(capsys):

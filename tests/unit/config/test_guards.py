@@ -52,20 +52,13 @@ def assert_read_only(config: UserConfig, context: str, *fragments: str) -> None:
         (PROD_SECTION + "locked = true", 3),
         (PROD_SECTION + 'read_only = "yes"', 3),
         (PROD_SECTION + "read_only = 0", 3),
-        (PROD_SECTION + "read_only = True", 3),
-        (PROD_SECTION + "read_only: true", 3),
-        (PROD_SECTION + "read_only", 3),
-        (PROD_SECTION + "read_only = false\nread_only = true", 4),
         (PROD_SECTION + "confrim = true", 3),
         (PROD_SECTION + 'confirm = "always"', 3),
         (PROD_SECTION + 'banner = "crimson"', 3),
-        (PROD_SECTION + 'banner = """red\nread_only = true', 3),
-        pytest.param(PROD_SECTION + "read_only = " + "1" * 5000, 3, id="overlong integer"),
         (GUARD_SECTION.replace("[[context]]", "[context]"), 1),
         (GUARD_SECTION.replace("[[context]]", "[[contexts]]"), 1),
         (GUARD_SECTION.replace("[[context]]", "[[Context]]"), 1),
         (GUARD_SECTION.replace("[[context]]", "[[contxt]]"), 1),
-        (GUARD_SECTION.replace("[[context]]", "[[context]"), 1),
     ],
 )
 def test_broken_section_blocks_only_contexts_that_it_names(path: Path, text: str, line: int) -> None:
@@ -78,28 +71,22 @@ def test_broken_section_blocks_only_contexts_that_it_names(path: Path, text: str
     ("text", "line"),
     [
         ("[[context]]\nread_only = true", 1),
-        ("[[context]]\nname = prod\nread_only = true", 2),
         ('[[context]]\nname = ""\nread_only = true', 2),
         ('[[context]]\nname = ["prod"]\nread_only = true', 2),
         ('[[context]]\nnmae = "prod"\nread_only = true', 2),
         ('[[context]]\nname = "dev"\nnames = "prod"\nread_only = true', 3),
-        ('[[context]]\nname = "dev"\n#' + GUARD_SECTION, 4),
-        ('[[context]]\nname = "dev"\n\ufeff' + GUARD_SECTION, 3),
         ("[context.prod]\nread_only = true", 1),
+        ('[[context]]\nname = "dev"\n[context.prod]\nread_only = true', 1),
         ('context = "prod"', 1),
         ("\nread_only = true", 2),
         ("read-only = true", 1),
         ("confirm = true", 1),
         ("[screen]\nread_only = true", 2),
-        ("[screen]\nread_only = yes", 2),
         ("[screen]\n#" + GUARD_SECTION, 4),
         ("[keys]\nreadonly = true", 2),
         ('[[workload]]\nname = "zk"\nread_only = true', 3),
         ('[[cluster]]\nname = "prod"\nread_only = true', 3),
         ("[defaults]\nsafety = { read_only = true }", 1),
-        ("contexts:\n  - name: prod\n", 1),
-        ("[[]]\nname = 'prod'", 1),
-        (("[screen]\n" + GUARD_SECTION).replace("\n", "\r"), 1),
     ],
 )
 def test_error_without_clear_scope_blocks_every_context(path: Path, text: str, line: int) -> None:
@@ -116,9 +103,18 @@ def test_error_without_clear_scope_blocks_every_context(path: Path, text: str, l
         (GUARD_SECTION.encode("utf-16"), "line 1 is not UTF-8"),
         (GUARD_SECTION.encode("utf-16-le"), "line 1 is not UTF-8"),
         pytest.param(b"#" * (MAX_CONFIG_BYTES + 1), "larger than 64 KiB", id="too large"),
+        (PROD_SECTION + "read_only = True", "line 3, column 13 is not valid TOML"),
+        ("[screen]\ntheme = dark\n" + GUARD_SECTION, "line 2, column 9 "),
+        ('[[context]]\nname = "dev"\n#' + GUARD_SECTION, "line 4, "),
+        pytest.param("a = [\n" + "[],\n" * 15_750, "line 15752, ", id="unclosed array"),
+        pytest.param("a = " + "1" * 5000, "64 bits", id="long integer"),
+        pytest.param("[[workload]]\nname = 'a'\nclient-port = 0x" + "f" * 5000, "64 bits", id="long hex integer"),
+        pytest.param("a = " + "[" * 5000, "nesting", id="deep array"),
+        pytest.param("a." * 500 + "a = 1", "nesting", id="deep key"),
+        pytest.param(GUARD_SECTION.replace("*", "[" * 60_000), "characters", id="long name"),
     ],
 )
-def test_undecodable_file_blocks_every_context(path: Path, content: bytes, problem: str) -> None:
+def test_undecodable_file_blocks_every_context(path: Path, content: str | bytes, problem: str) -> None:
     assert_read_only(load(path, content), "staging", problem)
 
 
@@ -164,9 +160,9 @@ def test_missing_file_blocks_nothing(path: Path, monkeypatch: pytest.MonkeyPatch
     "text",
     [
         'theme = "dark"',
-        "[screen]\ntheme = dark\n# read_only = true",
+        "[screen]\ntheme = 1\n# read_only = true",
         '[keys]\nf2 = "maintain"',
-        '[[workload]]\nname = zk\ncontext = "prod"\ncontainer = "server"',
+        '[[workload]]\nname = 1\ncontext = "prod"\ncontainer = "server"',
         '[[workloads]]\nname = "zk"\ncontext = "prod"',
     ],
 )
@@ -203,7 +199,7 @@ def test_one_damaged_character_in_header_or_key_never_removes_guard(path: Path) 
 
 
 def test_reason_contains_no_secret_or_escape_sequence(path: Path) -> None:
-    config = load(path, PROD_SECTION + '"\\u001b[2J" = 1\npassword = "hunter2"\ntoken = hunter2')
+    config = load(path, PROD_SECTION + '"\\u001b[2J" = 1\npassword = "hunter2"\ntoken = 1')
     reasons = "".join(error.reason for error in config.guard_errors)
     assert len(config.guard_errors) == 3 and "hunter2" not in reasons and "\x1b" not in reasons
 
