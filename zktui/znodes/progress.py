@@ -34,6 +34,8 @@ class Progress:
         """The number of values that a search could decode only in part."""
         self.last_path = ""
         """The path that was processed last."""
+        self.has_written = False
+        """Whether a change has been sent to a server."""
         self.on_progress: Callable[[], object] = lambda: None
         """Called after each request, in the worker thread."""
         self._rate = rate
@@ -58,6 +60,12 @@ class Progress:
     def raise_if_stopped(self) -> None:
         if self.stop.is_set():
             raise StoppedError
+
+    def begin_write(self) -> None:
+        """Call this right before a change is sent. A stop prevents the first change, but no clean-up after it."""
+        if not self.has_written:
+            self.raise_if_stopped()
+            self.has_written = True
 
 
 MAX_STREAM_BATCH = 5_000

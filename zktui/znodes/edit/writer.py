@@ -132,8 +132,9 @@ class PlanWriter:
         try:
             # ZooKeeper checks only the version, which starts at 0 again when a znode is recreated.
             self._verify(batch)
+            self._progress.begin_write()
             results = self.client.commit(changes)
-        except BrowserError as error:
+        except (BrowserError, StoppedError) as error:
             results = self._recover(batch, error)
 
         self._record_results(batch, results)
@@ -150,8 +151,9 @@ class PlanWriter:
 
         try:
             self._verify([step])
+            self._progress.begin_write()
             results = [OpResult(path, self.client.set_acl(path, acl, version))]
-        except BrowserError as error:
+        except (BrowserError, StoppedError) as error:
             results = self._recover([step], error)
 
         self._record_results([step], results)
@@ -163,6 +165,7 @@ class PlanWriter:
         pair = [CreateOp(filler, data=None, acl=OPEN_ACL), DeleteOp(filler, ANY_VERSION)]
         pair_bytes = sum(compute_request_size(op, self.client.chroot) for op in pair)
         per_transaction = max(1, MAX_TRANSACTION_BYTES // pair_bytes)
+        self._progress.begin_write()
         for start in range(0, request.steps, per_transaction):
             try:
                 self.client.commit(pair * min(per_transaction, request.steps - start))
@@ -205,7 +208,7 @@ class PlanWriter:
                 final = EditStep(SetAclOp(result.path, step.final_acl, stat.aversion), stat, counted=False)
                 self._final_acls.put(result.path, final)
 
-    def _recover(self, batch: list[EditStep], error: BrowserError) -> list[OpResult]:
+    def _recover(self, batch: list[EditStep], error: BrowserError | StoppedError) -> list[OpResult]:
         """Return the results if only the reply was lost. Otherwise record the failure and raise it.
 
         A batch that is not found may still arrive, so it is never sent again.

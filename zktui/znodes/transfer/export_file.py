@@ -4,7 +4,7 @@ import gzip
 import io
 import os
 import sys
-import tempfile
+import threading
 import zlib
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
@@ -14,10 +14,11 @@ from pathlib import Path
 from typing import IO, Any, NamedTuple
 
 from zktui.core.interfaces.znodes import ZnodeClient
+from zktui.util.atomic_file import commit_draft, open_draft
 from zktui.znodes.acl import is_masked
 from zktui.znodes.errors import ChangeRefusedError, InvalidExportError, StorageError
 from zktui.znodes.path_store import PathStore
-from zktui.znodes.progress import Progress
+from zktui.znodes.progress import Progress, StoppedError
 from zktui.znodes.transfer.export_format import (
     MAX_LINE_BYTES,
     ZnodeRecord,
@@ -87,22 +88,15 @@ def save_export(file: Path, export: ExportStream) -> SavedExport:
 
 def _save_atomically(file: Path, export: ExportStream, *, compress: bool) -> SavedExport:
     destination = Path(os.path.realpath(file))
-    descriptor, name = tempfile.mkstemp(prefix=".zktui-export-", dir=destination.parent)
-    temporary = Path(name)
-    try:
-        with open(descriptor, "wb") as stream:  # noqa: PTH123  # a descriptor
-            _write(stream, export, compress=compress)
-            stream.flush()
-            os.fsync(descriptor)
+    with open_draft(destination.parent) as draft:
+        _write(draft, export, compress=compress)
 
         if not export.is_complete and _is_complete_export(destination):
             destination = destination.with_stem(f"{destination.stem}.incomplete")
             file = destination
         _require_replaceable(destination)  # The name may be another now, and a long export leaves time to create it.
         replaced = destination.exists()
-        temporary.replace(destination)
-    finally:
-        temporary.unlink(missing_ok=True)
+        commit_draft(draft, destination)
     return SavedExport(file, replaced)
 
 
@@ -128,32 +122,33 @@ def _write(stream: IO[bytes], lines: Iterable[bytes], *, compress: bool) -> None
 
 def _is_complete_export(file: Path) -> bool:
     try:
-        with file.open("rb") as stream:
-            return not any(record.read_error or is_masked(record.acl) for _, record in _read_records(stream))
+        with load_export(str(file)) as records:
+            return not any(record.read_error or is_masked(record.acl) for record in records)
     except OSError, InvalidExportError:
         return False
 
 
-def load_export(file: str) -> PathStore[ZnodeRecord]:
+def load_export(file: str, stop: threading.Event | None = None) -> PathStore[ZnodeRecord]:
     """Read and check a whole export, from standard input if `file` is `-`. The caller closes the store.
 
-    The lines may be in any order. Raises `InvalidExportError`, `OSError` or `StorageError`.
+    The lines may be in any order. Raises `InvalidExportError`, `OSError`, `StorageError`, or `StoppedError` once
+    `stop` is set.
     """
     with ExitStack() as on_error:
         records = on_error.enter_context(PathStore[ZnodeRecord]())
-        with nullcontext(sys.stdin.buffer) if file == "-" else Path(file).open("rb") as stream:
-            for line, record in _read_records(stream):
+        with (
+            nullcontext(sys.stdin.buffer) if file == "-" else Path(file).open("rb") as stream,
+            _open_lines(stream) as lines,
+        ):
+            for line, record in decode_export(lines):
+                if stop is not None and stop.is_set():
+                    raise StoppedError
                 if not records.add(record.path, record):
                     raise InvalidExportError(
                         f"Line {line} repeats the path {record.path}. Remove one of the two lines."
                     )
         on_error.pop_all()
     return records
-
-
-def _read_records(stream: IO[bytes]) -> Iterator[tuple[int, ZnodeRecord]]:
-    with _open_lines(stream) as lines:
-        yield from decode_export(lines)
 
 
 @contextmanager

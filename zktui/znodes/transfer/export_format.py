@@ -13,6 +13,7 @@ from msgspec import Struct
 
 from zktui.core.interfaces.znodes import AclEntry, ZnodeClient
 from zktui.core.zookeeper.types import Stat
+from zktui.util.text import format_size
 from zktui.znodes.acl import OPEN_ACL, InvalidAclError, format_entry, is_masked, parse_acl
 from zktui.znodes.errors import InvalidExportError
 from zktui.znodes.fetch import ZnodeState
@@ -26,6 +27,11 @@ EXPORT_FORMAT = "zktui/znodes/v1"
 MAX_LINE_BYTES = 64 << 20
 _MAX_STRUCTURE_BYTES = 200_000
 """The limit on a line's bytes outside its strings. Parsing these takes dozens of times as much memory."""
+MAX_BLANK_BYTES = 100_000
+"""The limit on all blank lines together. Each other line raises it by `_BLANK_BYTES_PER_LINE`."""
+_BLANK_BYTES_PER_LINE = 10
+MAX_PADDING_BYTES = 16 << 20
+"""The limit on the padding of all lines together. A small gzip file can hold gigabytes of it."""
 _EXPECTED_FORMAT_HINT = (
     f"Only the output of `zktui znode export` can be read (format {EXPORT_FORMAT}, one JSON object per line)."
 )
@@ -121,6 +127,7 @@ def decode_export(lines: Iterable[bytes]) -> Iterator[tuple[int, ZnodeRecord]]:
     numbered = _read_past_header(lines)
 
     count = 0
+    padding = 0
     for number, line in numbered:
         document = _decode_line(line, number)
         if "format" in document:
@@ -129,9 +136,26 @@ def decode_export(lines: Iterable[bytes]) -> Iterator[tuple[int, ZnodeRecord]]:
             _check_count(document, count, number)
             _check_nothing_follows(numbered, end_line=number)
             return
+
+        record = decode_record(document, number)
+        padding += _count_padding(line, record)
+        if padding > MAX_PADDING_BYTES:
+            raise InvalidExportError(
+                f"Lines 1 to {number} have more than {format_size(MAX_PADDING_BYTES)} of white space, unknown keys or "
+                "repeated ACL entries. Remove them."
+            )
         count += 1
-        yield number, decode_record(document, number)
+        yield number, record
     raise InvalidExportError(f"The export is truncated after {count} znodes: its last line is missing.")
+
+
+def _count_padding(line: bytes, record: ZnodeRecord) -> int:
+    """Return how many of the line's bytes the record cannot account for, even if each character is an escape."""
+    spare = len(line) - 1_000
+    if spare <= 0:
+        return 0
+    texts = (record.path, record.data or b"", record.read_error, *map(format_entry, record.acl or ()))
+    return max(0, spare - len("\\u0000") * sum(map(len, texts)))
 
 
 def has_export_header(lines: Iterable[bytes]) -> bool:
@@ -145,12 +169,26 @@ def has_export_header(lines: Iterable[bytes]) -> bool:
 
 def _read_past_header(lines: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
     """Check the header, and return the other lines with their numbers. Raises `InvalidExportError`."""
-    numbered = ((number, line) for number, line in enumerate(lines, 1) if len(line) > MAX_LINE_BYTES or line.strip())
+    numbered = _skip_blank_lines(lines)
     header = next(numbered, None)
     if header is None:
         raise InvalidExportError(f"The file is empty. {_EXPECTED_FORMAT_HINT}")
     _check_header(*header)
     return numbered
+
+
+def _skip_blank_lines(lines: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
+    allowance = MAX_BLANK_BYTES
+    for number, line in enumerate(lines, 1):
+        if not line.isspace():
+            allowance += _BLANK_BYTES_PER_LINE
+            yield number, line
+            continue
+        allowance -= len(line)
+        if allowance < 0:
+            raise InvalidExportError(
+                f"Lines 1 to {number} include more than {MAX_BLANK_BYTES:,} bytes of blank lines. Remove them."
+            )
 
 
 def _check_count(trailer: Fields, count: int, line: int) -> None:
@@ -216,7 +254,8 @@ def _decode_acl(document: Fields, line: int) -> tuple[AclEntry, ...] | None:
     if not all(isinstance(entry, str) for entry in entries):
         raise _make_type_error("acl", list, line)
     try:
-        return parse_acl(cast("list[str]", entries)) or OPEN_ACL
+        # A server drops repeated entries too.
+        return parse_acl(dict.fromkeys(cast("list[str]", entries))) or OPEN_ACL
     except InvalidAclError as error:
         raise InvalidExportError(f'Line {line} has an invalid "acl": {error}') from None
 
@@ -254,7 +293,7 @@ def _check_header(number: int, line: bytes) -> None:
 
 def _decode_line(line: bytes, number: int) -> Fields:
     if len(line) > MAX_LINE_BYTES:
-        raise InvalidExportError(f"Line {number} is longer than the limit of {MAX_LINE_BYTES >> 20} MiB.")
+        raise InvalidExportError(f"Line {number} is longer than the limit of {format_size(MAX_LINE_BYTES)}.")
     if len(line) > _MAX_STRUCTURE_BYTES and _exceeds_structure_limit(line):
         raise InvalidExportError(
             f"Line {number} has more JSON structure than the limit of {_MAX_STRUCTURE_BYTES:,} bytes."

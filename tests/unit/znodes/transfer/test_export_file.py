@@ -100,6 +100,8 @@ def test_invalid_line_is_rejected_with_its_number_and_cause(tmp_path, line, mess
         (HEADER + ROOT + ROOT + b'{"end": 2}', "Line 3 repeats the path /"),
         (HEADER + ROOT, "truncated after 1 znodes"),
         (gzip.compress(VALID_EXPORT)[:-4], "cannot be decompressed"),
+        (gzip.compress(b"\n" * 1_000_000) * 1000, "Lines 1 to 100001 .* blank lines"),
+        (HEADER + b"".join(b'{"path": "/%d"%s}\n' % (n, b" " * 100_000) for n in range(200)), "white space"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )

@@ -86,6 +86,7 @@ class CommandContext:
         self.prompting = False
         self._loop = loop
         self._clients: list[ZnodeClient] = []
+        self._progress = Progress()
         self._progress_shown_at = 0.0
         self._started_at = time.monotonic()
 
@@ -93,6 +94,14 @@ class CommandContext:
     def login_hint(self) -> str:
         """The advice after an ACL has denied access."""
         return sanitize(format_login_hint(self.request.credentials, "Log in with --auth SCHEME:USER."))
+
+    @property
+    def has_sessions(self) -> bool:
+        return bool(self._clients)
+
+    @property
+    def has_written(self) -> bool:
+        return self._progress.has_written
 
     def format_command(self, *args: str) -> str:
         """Return a `zktui znode` command line for the same ensemble."""
@@ -118,6 +127,7 @@ class CommandContext:
         """Return a progress tracker that reports to a terminal. `--rate` overrides `rate`."""
         progress = Progress(self.request.rate or rate, self.stop)
         progress.on_progress = partial(self._show_progress, progress, verb)
+        self._progress = progress
         return progress
 
     def _show_progress(self, progress: Progress, verb: str) -> None:
@@ -184,15 +194,17 @@ async def run_in_thread(open_client: OpenClient, request: ZnodeRequest, handler:
         threads.close()  # the thread exits after this handler
         interrupt_task = asyncio.ensure_future(interrupted.wait())
         await asyncio.wait({future, interrupt_task}, return_when=asyncio.FIRST_COMPLETED)
-        if not future.done() and not ctx.prompting:
+        if not future.done() and ctx.has_sessions and not ctx.prompting:
             await asyncio.wait({future}, timeout=INTERRUPT_TIMEOUT)
         interrupt_task.cancel()
 
     if not future.done():
         if ctx.prompting:
             terminal.write_stdout("\n")
-        else:
+        elif ctx.has_written:
             warn("Interrupted before ZooKeeper replied. The last request may have been applied.")
+        else:
+            warn("Interrupted. Nothing was changed.")
         return EXIT_INTERRUPTED
     return future.result()
 

@@ -115,7 +115,7 @@ def run_import(ctx: CommandContext, path: str, file: str, options: ImportOptions
         json_plan_always=True,
         get_note=lambda: f"Unchanged znodes: {verdicts[MergeVerdict.SAME]:,}.",
     )
-    with load_export(file) as records:
+    with load_export(file, ctx.stop) as records:
         return run_edit(ctx, build_import_edit(path, records, options, print_verdict), confirmation, presentation)
 
 

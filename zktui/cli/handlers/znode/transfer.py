@@ -68,7 +68,7 @@ def _open_side(ctx: CommandContext, text: str, acls: bool) -> Generator[Iterable
             client.sync()
         yield suggest_file_prefix(text, read_subtree(client, path, ctx.start_progress(DEFAULT_RATE), acls=acls))
         return
-    with load_export(text.removeprefix("file:")) as records:
+    with load_export(text.removeprefix("file:"), ctx.stop) as records:
         yield records
 
 

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.znodes.fake_client import FakeZnodeClient
+from tests.waiting import wait_until
 from zktui.cli.commands.znode import _build_connection_flags, build_handler
 from zktui.cli.handlers.znode.auth import build_credentials
 from zktui.cli.handlers.znode.context import CommandContext, ZnodeRequest, run_in_thread
@@ -278,6 +279,40 @@ async def test_ctrl_c_stops_command_between_requests(run_znode: ZnodeRunner, tre
     tree.read = interrupt_and_read
     assert await run_znode("tree", "/") == EXIT_INTERRUPTED
     assert not [thread for thread in threading.enumerate() if thread.name.startswith("znode") and not thread.daemon]
+
+
+@pytest.mark.parametrize(
+    ("stuck_in", "message"),
+    [("reopen", "Nothing was changed"), ("get_acls", "Nothing was changed"), ("commit", "may have been applied")],
+)
+async def test_signal_during_stuck_request_tells_whether_a_write_was_sent(
+    run_znode: ZnodeRunner,
+    tree: FakeZnodeClient,
+    monkeypatch: pytest.MonkeyPatch,
+    capfd: pytest.CaptureFixture[str],
+    tmp_path: Path,
+    stuck_in: str,
+    message: str,
+) -> None:
+    released = threading.Event()
+    request = getattr(tree, stuck_in)
+
+    def get_stuck(*args: object) -> object:
+        is_planning = stuck_in == "get_acls" and not list_backups(tmp_path)
+        if not is_planning:
+            os.kill(os.getpid(), signal.SIGTERM)
+            released.wait()
+        return request(*args)
+
+    monkeypatch.setattr(tree, stuck_in, get_stuck)
+    monkeypatch.setattr("zktui.cli.handlers.znode.context.INTERRUPT_TIMEOUT", 0)
+    assert await run_znode("set", "/app/a", "new") == EXIT_INTERRUPTED
+    assert message in capfd.readouterr().err
+
+    monkeypatch.setattr(tree, stuck_in, request)
+    released.set()
+    await wait_until(lambda: not any(thread.name.startswith("znode") for thread in threading.enumerate()), "the end")
+    assert (tree.nodes["/app/a"].data == b"new") is (stuck_in == "commit")
 
 
 @pytest.mark.parametrize(
