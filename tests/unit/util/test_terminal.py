@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.cli.terminals import use_terminal
-from zktui.cli.handlers.output import echo, echo_json, echo_stderr
+from zktui.cli.handlers.output import echo, echo_json, echo_stderr, show_activity
 from zktui.core.kube.unstructured import dump_json
 from zktui.util import terminal
 
@@ -45,6 +45,13 @@ def test_plain_mode_replaces_symbols_on_both_streams_but_not_in_json(capsys, mon
     echo_json("“a”")
     echo_stderr("→ b")
     assert capsys.readouterr() == ('ok "a"\n"“a”"\n', "-> b\n")
+
+
+def test_updating_line_on_standard_error_is_cut_and_erased_by_output(capsys, monkeypatch) -> None:
+    monkeypatch.setattr(terminal, "get_status_width", lambda _: 6)
+    show_activity("\x1b漢漢漢")
+    echo_json(1)
+    assert capsys.readouterr() == ("1\n", "␛漢漢…\r\x1b[K")
 
 
 def test_json_keeps_non_ascii_text_if_encodable() -> None:
