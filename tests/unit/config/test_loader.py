@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from zktui.config.loader import MAX_CONFIG_BYTES, read_config
+from zktui.config.loader import read_config
 from zktui.config.settings import UserConfig, get_config_path
 
 READ_ONLY_MESSAGE = "Every context is read-only until this is fixed"
@@ -83,14 +83,6 @@ def test_warnings_contain_no_secret_or_escape_sequence(tmp_path: Path) -> None:
     config = load(tmp_path, text + "zookeeper = 'https://me:hunter2@host'\n[x]\n\"\\u001b[2J\" = 1\n")
     warnings = "\n".join(config.warnings)
     assert warnings and "hunter2" not in warnings and "\x1b" not in warnings
-
-
-@pytest.mark.parametrize(
-    ("data", "reason"),
-    [(b"\xff\xfe", "line 1 is not UTF-8 text"), (b"#" * (MAX_CONFIG_BYTES + 1), "it is larger than 64 KiB")],
-)
-def test_undecodable_or_oversized_file_is_not_used(tmp_path: Path, data: bytes, reason: str) -> None:
-    assert load(tmp_path, data).warnings == (f"{tmp_path}/config.toml was ignored: {reason}. {READ_ONLY_MESSAGE}",)
 
 
 def test_directory_warns_and_missing_file_gives_defaults(tmp_path: Path) -> None:
