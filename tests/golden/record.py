@@ -124,7 +124,7 @@ class Recorder:
         self.save_lease("exec-aborted")
         uncordon(self.api, node)
 
-        with self.start("maintain", *self.list_follower_nodes(), *WORK, "--no-cordon-ahead", "-o", "jsonl") as process:
+        with self.start("maintain", *self.list_follower_nodes(), *WORK, "-o", "jsonl") as process:
             next(line for line in process.stdout if b'"kind": "verified"' in line)
             process.send_signal(signal.SIGTERM)
             process.communicate(timeout=CLUSTER_DEADLINE)
@@ -173,7 +173,7 @@ class Recorder:
     def record_replacement(self):
         """Kill a run that replaces two nodes, during the command for the first."""
         self.write_script("replace-node.sh", self.cluster.get_replace_command())
-        self.record_killed_command("replace-killed", *self.list_follower_nodes(), *REPLACEMENT, "--no-cordon-ahead")
+        self.record_killed_command("replace-killed", *self.list_follower_nodes(), *REPLACEMENT)
         self.save_lease("replace-finished")
 
     def record_restart(self):

@@ -42,7 +42,7 @@ from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
 
 ALL_OPTIONS = """
     --grace-period 5 --timeout 9 --delete-emptydir-data --ignore-daemonsets --force --pod-selector a=b
-    --skip-wait-for-delete-timeout 7 --accept-outage --spare 0 --dwell 3 --hold 2 --no-cordon-ahead --keep-node
+    --skip-wait-for-delete-timeout 7 --accept-outage --spare 0 --dwell 3 --hold 2 --yes --keep-node
     --no-probe --probe-writes --acknowledge emptydir --exec reboot --until rebooted --hold-timeout 60
     --no-wait-for agents
 """
@@ -61,12 +61,10 @@ def describe_events(label, events):
 
 
 def test_options_from_flags_to_lease_and_journal():
-    """The stored names of the options are derived from field names."""
+    """The journal's names of the options are derived from field names."""
     options = resolve_options(build_request(parse_command(f"maintain node-1 --plan {ALL_OPTIONS}")), 1)
     record = encode_record(make_state(options))
     stored = {"lease": json.loads(record)["options"], "journal": options_to_json(options)}
-    stored["lease"] |= {f"work.{key}": value for key, value in json.loads(record)["work"].items()}
-    stored["lease"] |= {f"checks.{key}": value for key, value in json.loads(record)["checks"].items()}
     assert all(len(values) == len(options.__struct_fields__) for values in stored.values()), "add it to ALL_OPTIONS"
     assert decode_record(record).options == replace(options, exec=ExecCommand())
     assert_golden(
@@ -110,7 +108,7 @@ def test_record_of_the_node_checks():
     )
     baseline = replace(baseline, broken=(agent.identity,), taints=frozenset({"key"}))
     pools = PoolRecord(census, {"POOL": 1}, {"POOL": baseline.taints}, frozenset({1}))
-    state = make_state(Options(hold_timeout=60.0))
+    state = make_state()
     nodes = (replace(state.run.nodes[0], baseline=baseline), *state.run.nodes[1:])
     record = json.loads(encode_record(replace(state.with_nodes(nodes), observed=replace(state.observed, pools=pools))))
     document = {"baseline": record["nodes"][0]["baseline"], "checks": record["checks"]}

@@ -8,7 +8,7 @@ import shutil
 from datetime import datetime
 
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from tests.golden.compare import parse_documents
 from tests.golden.samples import (
@@ -38,7 +38,7 @@ from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.state.journal import read_journal, to_json
 from zktui.maintenance.state.journal_metadata import context_to_json, parse_context
 from zktui.maintenance.state.lease import OperationKind, parse_operation_kind
-from zktui.maintenance.state.lease_record import _encode_options, decode_record
+from zktui.maintenance.state.lease_record import decode_record
 from zktui.maintenance.state.node_annotations import (
     build_cordon_annotations,
     build_uncordon_annotations,
@@ -78,6 +78,18 @@ for_each_release = pytest.mark.parametrize(
 def load(file):
     data = file.read_bytes()
     return parse_documents((gzip.decompress(data) if file.suffix == ".gz" else data).decode())
+
+
+def without_key(document, name):
+    if isinstance(document, dict):
+        return {key: without_key(value, name) for key, value in document.items() if key != name}
+    return [without_key(item, name) for item in document] if isinstance(document, list) else document
+
+
+def assert_is_kept(actual, stored):
+    """Check that `actual` has each stored value, except for the one option that is gone."""
+    stored = without_key(stored, "cordon_ahead")
+    assert restrict(actual, stored) == stored
 
 
 def for_each_file(files, count):
@@ -180,6 +192,7 @@ def assert_record_is_read(stored):
         }
 
     options = record.options
+    codes = sorted(options.acknowledged)
     actual = {
         "run": record.run_id,
         "who": record.holder,
@@ -188,7 +201,7 @@ def assert_record_is_read(stored):
         "at": record.current,
         "ensembles": list(map(list, record.ensembles)),
         "nodes": list(map(encode_node, record.nodes)),
-        "options": _encode_options(options),
+        "options": asdict(options) | {"hold": [options.hold.kind, options.hold.seconds], "acknowledged": codes},
         "work": {"exec": options.exec is not None, "until": options.until, "timeout": options.hold_timeout},
         "checks": {"pools": record.pools and encode_pools(record.pools)},
         "sent": sorted(record.evicted),
@@ -199,13 +212,13 @@ def assert_record_is_read(stored):
         "discarded": record.discarded,
         "up": [sorted(record.up_at_start.get(ensemble, ())) for ensemble in record.ensembles],
     }
-    assert restrict(actual, stored) == {key: value for key, value in stored.items() if key != "v"}
+    assert_is_kept(actual, without_key(stored, "v"))
 
 
 @for_each_file(JOURNALS, 165)
 def test_journal(file):
     events = read_journal(file)
-    assert list(map(to_json, events)) == load(file)
+    assert_is_kept(list(map(to_json, events)), load(file))
     for event in events:
         if "state" in event.data:
             assert_record_is_read(event.data["state"])
@@ -325,7 +338,7 @@ def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsy
     stored = mask_notes(load(report.with_suffix(".report.jsonl")))
     actual = mask_notes(parse_documents(print_report("jsonl")))
     kinds = {line["kind"] for line in stored}
-    assert restrict([line for line in actual if line["kind"] in kinds], stored) == stored
+    assert_is_kept([line for line in actual if line["kind"] in kinds], stored)
     assert print_report("text").splitlines()[0] == report.with_suffix(".md").read_text("utf-8").splitlines()[0]
 
 

@@ -98,13 +98,13 @@ def test_command_reboots_node_and_stays_out_of_the_records(
     then = f"{echo}; {cluster.get_reboot_command()}"
     with empty_node.start_command(gated, "--until", "rebooted", then=then) as process:
         state, during = read_state(api), read_cluster_records()
-        assert (state["v"], state["nodes"][0]["work"]["bootId"], empty_node.is_cordoned) == (2, boot_id, True)
+        assert (state["nodes"][0]["work"]["bootId"], empty_node.is_cordoned) == (boot_id, True)
         assert "exec" in [event["kind"] for event in read_journal(cluster.folder, state["run"])]
         gated.release()
         assert process.wait(CLUSTER_DEADLINE) == 0
 
     assert empty_node.boot_id != boot_id and not empty_node.is_cordoned
-    assert (gated.started, read_state(api)["v"]) == ([empty_node.name], 1)
+    assert gated.started == [empty_node.name]
     files = {path.name: path.read_text() for path in (cluster.folder / RUNS_DIR).iterdir()}
     header, line, *_ = files.pop(f"{state['run']}.{empty_node.name}.1.log").splitlines()
     addresses = api.get(f"{NODES_PATH}/{empty_node.name}")["status"]["addresses"]
@@ -265,7 +265,6 @@ def test_hold_leave_does_the_work_and_keeps_the_cordon(
     result = empty_node.maintain("--exec", cluster.get_reboot_command(), "--until", "rebooted", "--hold", "leave")
     assert result.code == 0, result
     assert empty_node.boot_id != boot_id and empty_node.is_cordoned
-    assert read_state(api)["v"] == 1
     uncordon(api, empty_node.name)
 
 

@@ -67,7 +67,7 @@ def test_every_compared_kubectl_drain_option_has_editor() -> None:
 
 def test_every_run_option_has_editor() -> None:
     names = {field.name.replace("_", "-") for field in fields(Options)}
-    assert names - {"acknowledged", "cordon-ahead"} == {editor.name for editor in OPTION_EDITORS}
+    assert names - {"acknowledged", "yes"} == {editor.name for editor in OPTION_EDITORS}
 
 
 @pytest.mark.parametrize("editor", OPTION_EDITORS, ids=lambda editor: editor.name)

@@ -93,16 +93,6 @@ async def test_failed_remediation_is_reported_and_plan_is_reviewed_again(tmp_pat
         await wizard.wait_until(lambda: "Not done: a budget covers it by now." in wizard.read_page("plan"))
 
 
-async def test_c_says_that_it_is_no_longer_needed(tmp_path: Path) -> None:
-    async with start_wizard(tmp_path) as wizard:
-        await wizard.press("enter")
-        await wizard.wait_for_screen(ReviewScreen)
-        await wizard.press("c")
-        await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        assert len(wizard.service.reviews) == 1
-        await wizard.wait_until(lambda: any("no longer needed" in toast.message for toast in wizard.app._notifications))
-
-
 @pytest.mark.slow
 async def test_leaving_review_keeps_marks_and_options(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:

@@ -24,7 +24,7 @@ def test_every_changing_znode_command_accepts_yes(command, flag):
         "--yes",
         "--yes --hold=ask",
         "--yes --hold=90s --acknowledge=no-budget",
-        "--acknowledge=elections --hold=0s",
+        "--acknowledge=elections --acknowledge=budget-never --hold=0s",
         "--until=rebooted",
         "--until=rebooted --hold=ask",
         "",

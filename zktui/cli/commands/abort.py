@@ -11,7 +11,7 @@ EXAMPLES = ("  # Discard the unfinished run, and list the nodes that are still c
 
 
 def add_flags(parser: Parser) -> None:
-    resume.add_takeover_flags(parser, hold_help="ignored; accepted for compatibility")
+    resume.add_takeover_flags(parser)
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:

@@ -86,12 +86,9 @@ def add_flags(parser: Parser) -> None:
         default="none",
         help="server and client are the same as --plan",
     )
-    drain_group.add_argument(
-        "--chunk-size", type=int, default=500, metavar="N", help="ignored; accepted for compatibility with kubectl"
-    )
-    drain_group.add_argument(
-        "--disable-eviction", action="store_true", help="not supported, because zktui never bypasses a PDB"
-    )
+    # A pasted `kubectl drain` line may have these. The first has no effect, and the second is refused with a reason.
+    drain_group.add_argument("--chunk-size", type=int, help=argparse.SUPPRESS)
+    drain_group.add_argument("--disable-eviction", action="store_true", help=argparse.SUPPRESS)
 
 
 def add_option(group: argparse._ActionsContainer, option: OptionSpec) -> None:  # pyright: ignore[reportPrivateUsage]
@@ -169,4 +166,4 @@ def _build_options(args: argparse.Namespace) -> Options:
         codes |= {ELECTIONS_CODE, NO_LANDING_CODE}
     grace_period = None if args.grace_period < 0 else args.grace_period
     fields.update(grace_period=grace_period, acknowledged=codes, no_wait_for=frozenset(args.no_wait_for))
-    return Options(**fields)
+    return Options(**fields, yes=args.yes)

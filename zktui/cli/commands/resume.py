@@ -39,7 +39,8 @@ SHARED_FIELDS = (
 
 
 def add_flags(parser: Parser) -> None:
-    add_takeover_flags(parser, hold_help="override the run's --hold")
+    add_takeover_flags(parser)
+    parser.add_argument("--hold", type=parse_hold, metavar="ask|leave|DURATION", help="override the run's --hold")
     exec_help = "command to run for each drained node (default: the original command, if stored on this machine)"
     parser.add_argument("--exec", type=parse_exec, metavar="COMMAND", help=exec_help)
     until_values = OPTION_SPECS_BY_FIELD["until"].metavar
@@ -68,7 +69,7 @@ def add_flags(parser: Parser) -> None:
     parser.set_defaults(**dict.fromkeys(SHARED_FIELDS))
 
 
-def add_takeover_flags(parser: Parser, hold_help: str) -> None:
+def add_takeover_flags(parser: Parser) -> None:
     """Add the flags that `zktui abort` shares."""
     add_global_flags(parser)
     parser.add_argument(
@@ -80,7 +81,6 @@ def add_takeover_flags(parser: Parser, hold_help: str) -> None:
     )
     parser.add_argument("--take-over", default="", metavar="RUN", help="take over a run whose Lease has expired")
     parser.add_argument("-y", "--yes", action="store_true", help="skip the confirmation prompt")
-    parser.add_argument("--hold", type=parse_hold, metavar="ask|leave|DURATION", help=hold_help)
     add_output_flag(parser, "jsonl")
     add_verbose_flag(parser)
 

@@ -25,7 +25,7 @@ class ProbeGap(Struct, frozen=True):
     error: str = field(name="why")
     """The error of the first operation that failed."""
     namespace: str = ""
-    """The ensemble's namespace. It is empty in the journals of 0.2.0 and earlier."""
+    """The ensemble's namespace. It is empty if a journal does not record it."""
 
 
 class ProbeSession(Struct, frozen=True):

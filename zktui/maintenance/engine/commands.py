@@ -3,7 +3,15 @@
 Each is acknowledged immediately.
 """
 
-from zktui.maintenance.engine import check_waits, exec_steps, hold, node_heartbeat, node_work, remediate
+from zktui.maintenance.engine import (
+    check_waits,
+    exec_steps,
+    extra_uncordons,
+    hold,
+    node_heartbeat,
+    node_work,
+    remediate,
+)
 from zktui.maintenance.engine.pause import resume_run
 from zktui.maintenance.engine.sent_evictions import track_sent_evictions
 from zktui.maintenance.model.node_work import WorkOutcome
@@ -100,10 +108,10 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
         _uncordon_current_node(ctx, node, command.confirmation)
     elif command.node in ctx.run.cordoned:
         ctx.record(JournalKind.UNCORDON, f"Early uncordon of {command.node} requested by {ctx.user}")
-        ctx.update_requests(extra_uncordon=command.node, extra_uncordon_confirmed=False)
+        extra_uncordons.add(ctx, command.node)
     elif command.node and command.confirmation == command.node:
         ctx.record(JournalKind.UNCORDON, f"Uncordon of {command.node} confirmed by {ctx.user}")
-        ctx.update_requests(extra_uncordon=command.node, extra_uncordon_confirmed=True)
+        extra_uncordons.add(ctx, command.node, is_confirmed=True)
     elif command.node:
         text = f"{command.node} was not cordoned by this run. Type its name to uncordon it"
         ctx.update_run(message=text)

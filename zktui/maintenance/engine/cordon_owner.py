@@ -1,18 +1,11 @@
-"""Tracks which cordons are the run's own, and lifts those on nodes whose turn has not come."""
+"""Tracks which cordons are the run's own."""
 
 from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Node
-from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.model.object_names import RUN_ANNOTATION
-from zktui.maintenance.model.run import JournalKind, NodeRun, Run
-from zktui.maintenance.state.effects import CordonNode
-from zktui.maintenance.state.intent import IntentVerb
+from zktui.maintenance.model.run import NodeRun
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
-from zktui.maintenance.state.node_annotations import (
-    build_uncordon_annotations,
-    get_cordon_run_id,
-    get_unproven_run_id,
-)
+from zktui.maintenance.state.node_annotations import get_cordon_run_id, get_unproven_run_id
 from zktui.maintenance.state.run_state import StepContext
 
 
@@ -45,38 +38,6 @@ def note_unknown_cordon(ctx: StepContext, name: str) -> None:
     ctx.note("cordon-owner-unknown", f"Warning: {text}. The run leaves that cordon in place. {advice}")
 
 
-def find_early_cordon(run: Run) -> NodeRun | None:
-    """Return a later, untouched node that has the run's cordon. Releases up to 0.5.0 cordoned such nodes early."""
-    for node in run.nodes[run.current + 1 :]:
-        was_drained = node.health is not None or node.work is not None
-        if node.cordoned_by_us and node.step.is_untouched and not was_drained:
-            return node
-    return None
-
-
-def lift_early_cordon(ctx: StepContext) -> bool:
-    """Return True while an early cordon is being lifted. A node that cannot be read does not hold up the run."""
-    node = find_early_cordon(ctx.run)
-    if node is None:
-        return False
-    read = ctx.snapshot.target_nodes.get(node.name)
-    if read is None:
-        return True  # the next snapshot reads it
-    if read.has_failed:
-        return False
-
-    observed = read.value
-    _check_other_cordon(ctx, node, observed)
-    if observed is None or node.name not in ctx.run.cordoned:
-        return True
-
-    ctx.set_message(f"Uncordoning {node.name} until its turn")
-    if ctx.now >= ctx.state.cordon.retry_at and lease_renewal.announce_intent(ctx, IntentVerb.UNCORDON, node.name):
-        change = CordonNode(observed, unschedulable=False, annotations=build_uncordon_annotations(observed))
-        ctx.send(change, JournalKind.UNCORDON, ctx.run.message)
-    return True
-
-
 def track_other_cordons(ctx: StepContext) -> None:
     """Disown the cordons of nodes other than the current one that someone else has removed or replaced."""
     if not ctx.snapshot.nodes.is_fresh(ctx.now):
@@ -96,10 +57,10 @@ def track_other_cordons(ctx: StepContext) -> None:
 def _check_other_cordon(ctx: StepContext, node: NodeRun, observed: Node | None) -> None:
     if observed is None or observed.uid != node.uid:
         ctx.update_named_node(node.name, cordoned_by_us=False)
-        ctx.note("early-cordon-node-deleted", f"{node.name} was deleted while it was cordoned; nothing to uncordon")
+        ctx.note("cordoned-node-deleted", f"{node.name} was deleted while it was cordoned; nothing to uncordon")
     elif ctx.state.cordon.attempts and not observed.unschedulable and RUN_ANNOTATION not in observed.annotations:
         ctx.update_named_node(node.name, cordoned_by_us=False)
         ctx.note("uncordon-confirmed", f"{node.name} was uncordoned by this run (the reply was lost)")
     elif not ctx.has_own_cordon(observed):
         state = "It now has their cordon" if observed.unschedulable else "It stays schedulable for now"
-        disown_cordon(ctx, observed, "early-cordon-removed", f"{node.name} was uncordoned by someone else. {state}")
+        disown_cordon(ctx, observed, "other-cordon-removed", f"{node.name} was uncordoned by someone else. {state}")

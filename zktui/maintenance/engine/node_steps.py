@@ -11,6 +11,7 @@ from zktui.maintenance.engine import (
     cordon_owner,
     election_budget,
     evict,
+    extra_uncordons,
     give_back,
     hold,
     lease_renewal,
@@ -275,6 +276,10 @@ def _reorder_nodes(ctx: StepContext) -> bool:
 
     ctx.update_named_node(node.name, step=NodeStep.PENDING, pods=(), baseline=None)
     ctx.update_run(check_wait=None)
+    was_drained = node.health is not None or node.work is not None
+    if node.cordoned_by_us and not was_drained:
+        extra_uncordons.add(ctx, node.name)
+
     if next_name in terminating:
         reason = "another program is waiting to remove it"
     elif next_name in blocking_nodes:
@@ -339,7 +344,7 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
         case Rejection(code=code) if code not in (404, 409, 429) and code < 500:
             fail_run(ctx, "cordon-rejected", result)
         case _:
-            _on_failed_attempt(ctx, change, is_current=is_current, is_unknown=is_outcome_unknown(reply))
+            _on_failed_attempt(ctx, change, is_unknown=is_outcome_unknown(reply))
 
 
 def _on_cordoned(ctx: StepContext) -> None:
@@ -350,7 +355,7 @@ def _on_cordoned(ctx: StepContext) -> None:
 
 def _on_uncordoned(ctx: StepContext, name: str, *, is_current: bool) -> None:
     if not is_current:
-        ctx.update_requests(extra_uncordon="")
+        extra_uncordons.remove(ctx, name)
         ctx.update_cordon(attempts=0)
         ctx.update_named_node(name, cordoned_by_us=False)
     elif ctx.state.drain.give_back_reason:
@@ -360,7 +365,7 @@ def _on_uncordoned(ctx: StepContext, name: str, *, is_current: bool) -> None:
         _enter_rejoin(ctx)
 
 
-def _on_failed_attempt(ctx: StepContext, change: CordonNode, *, is_current: bool, is_unknown: bool) -> None:
+def _on_failed_attempt(ctx: StepContext, change: CordonNode, *, is_unknown: bool) -> None:
     """Delay the next cordon or uncordon, and fail the run after `MAX_CORDON_ATTEMPTS`."""
     name = change.node.name
     is_cordon = change.unschedulable
@@ -368,8 +373,8 @@ def _on_failed_attempt(ctx: StepContext, change: CordonNode, *, is_current: bool
         # Assume that the cordon is this run's until a read shows otherwise, so that none goes unreported.
         ctx.update_named_node(name, cordoned_by_us=True)
         ctx.update_cordon(unconfirmed=ctx.state.cordon.unconfirmed | {name})
-    if not is_cordon and not is_current:
-        ctx.update_requests(extra_uncordon="")
+    if name in ctx.state.requests.confirmed_uncordons:
+        extra_uncordons.remove(ctx, name)  # The cordon may no longer be the one that the user saw.
 
     attempts = ctx.state.cordon.attempts + 1
     ctx.update_cordon(attempts=attempts, retry_at=ctx.now + 0.5 * 2.0**attempts)

@@ -18,6 +18,7 @@ from zktui.maintenance.engine import (
     election_budget,
     evict,
     exec_steps,
+    extra_uncordons,
     give_back,
     hold,
     lease_renewal,
@@ -48,7 +49,6 @@ from zktui.maintenance.gates.exec_checks import is_outage_accepted
 from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.model.run import CommandKind, JournalKind, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
-from zktui.maintenance.snapshot.cluster_snapshot import Observation
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
     AnnotateNode,
@@ -73,7 +73,6 @@ from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.journal import IN_DOUBT_OUTCOME
 from zktui.maintenance.state.journal_metadata import plan_to_json
 from zktui.maintenance.state.lease import MAX_RENEWAL_AGE
-from zktui.maintenance.state.node_annotations import build_uncordon_annotations
 from zktui.maintenance.state.run_state import MachineState, StepContext
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names
@@ -264,9 +263,7 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         needs_configs = uncached or not _is_draining_ordinary_pods(ctx)
 
     current_name = node.name if node is not None else ""
-    names = [current_name, state.requests.extra_uncordon, *until.list_successor_nodes(state)]
-    if early := cordon_owner.find_early_cordon(ctx.run):
-        names.append(early.name)
+    names = [current_name, *state.requests.extra_uncordons[:1], *until.list_successor_nodes(state)]
     scope = SnapshotScope(
         state.ensembles,
         nodes=tuple(dict.fromkeys(filter(None, names))),
@@ -379,13 +376,11 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
         advance_pause(ctx)
         return
 
-    if has_leases and cordon_owner.lift_early_cordon(ctx):
-        return
     if advance_skip(ctx):
         return
     if (
         remediate.advance_remediation(ctx, has_leases=has_leases)
-        or _uncordon_extra_node(ctx, has_leases=has_leases)
+        or extra_uncordons.advance(ctx, has_leases=has_leases)
         or pause_for_disruption(ctx)
     ):
         return
@@ -422,9 +417,9 @@ def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
     if isinstance(event.change, UpdateLease) and time_for_all_leases > MAX_RENEWAL_AGE:
         return  # renewals would follow each other without a snapshot, and so without a time limit
 
-    if state.requests.extra_uncordon:
+    if state.requests.extra_uncordons:
         if isinstance(event.change, UpdateLease) and _holds_all_leases(ctx):
-            _uncordon_extra_node(ctx, has_leases=True)
+            extra_uncordons.advance(ctx, has_leases=True)
         return
     if state.intent is not None and state.intent.verb == IntentVerb.ANNOTATE:
         return  # its patch depends on the node's annotations, which the next snapshot shows
@@ -449,8 +444,7 @@ def _can_continue(ctx: StepContext) -> bool:
     run = ctx.run
     busy = state.pending_effect is not None or state.closing is not None or run.aborting
     has_request = remediate.has_pending_remediation(state) or state.requests.skipping or state.start.abandoning
-    has_early_cordon = cordon_owner.find_early_cordon(run) is not None
-    return run.status is RunStatus.RUNNING and not (busy or has_request or has_early_cordon)
+    return run.status is RunStatus.RUNNING and not (busy or has_request)
 
 
 def _holds_all_leases(ctx: StepContext) -> bool:
@@ -468,29 +462,6 @@ def _uncordon_now(ctx: StepContext) -> None:
         return
     if _holds_all_leases(ctx):
         node_steps.advance_node(ctx, has_leases=True)
-
-
-def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
-    """Uncordon the other node that the user named. Return True while that is in progress."""
-    name = ctx.state.requests.extra_uncordon
-    read = ctx.snapshot.target_nodes.get(name, Observation[Node]())
-    if read.absent:  # the confirmation must not pass to a new node of the same name
-        ctx.update_requests(extra_uncordon="")
-    node = read.value
-    if node is None or not has_leases:
-        return False
-
-    is_allowed = ctx.state.requests.extra_uncordon_confirmed or ctx.has_own_cordon(node)
-    if node.unschedulable and not is_allowed:
-        ctx.note("cordon-kept", f"{name} stays cordoned: its cordon is now someone else's")
-    if not node.unschedulable or not is_allowed:
-        ctx.update_requests(extra_uncordon="")
-        return False
-
-    if lease_renewal.announce_intent(ctx, IntentVerb.UNCORDON, name):
-        change = CordonNode(node, unschedulable=False, annotations=build_uncordon_annotations(node))
-        ctx.send(change, JournalKind.UNCORDON, f"Uncordoning {name}, as requested")
-    return True
 
 
 def _on_reply(ctx: StepContext, event: ReplyInput) -> None:

@@ -19,7 +19,7 @@ def resolve_grace_period(options: Options, *, is_server: bool) -> int | None:
     """Return the grace period in seconds for evicting a pod, or None to use the pod's own.
 
     `is_server` marks a ZooKeeper server of any ensemble. The review blocks a run that would evict a server with 0.
-    However, a server may have arrived since the review, and runs started with 0 by an earlier version can be resumed.
+    However, a server may have arrived since the review, and a resume does not repeat the review.
     """
     return None if is_server and options.grace_period == 0 else options.grace_period
 

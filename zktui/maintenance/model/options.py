@@ -172,8 +172,6 @@ class Options(Struct, frozen=True):
     None means syncLimit x tickTime.
     """
     hold: Hold = Hold()
-    cordon_ahead: bool = True
-    """Has no effect. Scripts and stored runs may still turn it off."""
     keep_node: bool | None = None
     """Whether to protect every node that has this run's cordon from autoscalers, even after the run, or none.
 
@@ -192,6 +190,8 @@ class Options(Struct, frozen=True):
     hold_timeout: float = 1800.0
     """Seconds that `exec` and `until` together, and each node check, may take on one node. 0 means no limit."""
     no_wait_for: frozenset[NodeCheck] = frozenset()
+    yes: bool = False
+    """Whether --yes was given, for the report. What it implies is in `acknowledged` and `hold`."""
 
     @property
     def compares_data(self) -> bool:
@@ -251,7 +251,7 @@ class OptionChanges(Struct, frozen=True):
     def apply(self, options: Options) -> Options:
         """Return the changed options. Adding the first of `exec` and `until` replaces the default hold with none.
 
-        Only a new command can imply `--until rebooted`, so that a run of an earlier release keeps its meaning.
+        Only a new command can imply `--until rebooted`, so that a resume alone never changes what a run waits for.
         """
         values = {name: getattr(self, name) for name in self.__struct_fields__}
         changes = {name: value for name, value in values.items() if value is not None}
@@ -411,9 +411,6 @@ OPTION_SPECS = (
         "stabilization period between a rejoin and the next eviction",
         details="default: syncLimit x tickTime, and 30s of uptime before the leader",
         metavar="DURATION",
-    ),
-    OptionSpec(
-        "cordon_ahead", OptionKind.SWITCH, "cordon later nodes early", details="no longer needed: zktui never does"
     ),
     OptionSpec(
         "keep_node",

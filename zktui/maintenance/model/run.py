@@ -477,8 +477,8 @@ class JournalKind(enum.StrEnum):
     """Stands for any other kind that is read, such as one of a later release. It is never written."""
 
 
-ORDINARY_NOTE_CODES = ("other-pods", "leader-changed", "protection", "awaiting-node")
-"""The notes of a healthy run. Journals up to 0.3.0 mark no event as routine."""
+ORDINARY_NOTE_CODES = ("other-pods", "leader-changed")
+"""The notes of a healthy run that its progress shows, so that they are not routine."""
 _POLL_KINDS = (JournalKind.RENEW, JournalKind.POLL)
 
 
@@ -496,6 +496,8 @@ class JournalEvent(Struct, frozen=True):
     data: Mapping[str, JsonValue] = {}
     is_routine: bool = False
     """Whether it is a wait or an ordinary step between two results."""
+    version: int | None = None
+    """The format of the journal file that begins with this event."""
 
     def is_shown(self, *, verbose: bool) -> bool:
         """Return whether a run's progress lists the event. Polls and checks of nothing are only for programs."""
@@ -511,7 +513,7 @@ class JournalEvent(Struct, frozen=True):
 
     @property
     def code(self) -> str:
-        """What the event reports, where `kind` is too general. Empty otherwise, and in journals of zktui 0.1."""
+        """What the event reports, where `kind` is too general. Empty if none is recorded."""
         code = self.data.get("code")
         return code if isinstance(code, str) else ""
 

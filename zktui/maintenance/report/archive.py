@@ -1,26 +1,26 @@
 """List past runs from their journals in the state directory. The files are untrusted and may be damaged."""
 
 import contextlib
-import json
 import os
 import stat
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import cast
 
 from msgspec import Struct
 
-from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
+from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.report.as_json import to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import AFTER_RUN_KEY, STATUS_UNATTENDED, RunReport, build_report
 from zktui.maintenance.state.journal import (
+    NewerJournalError,
     append_after_end,
-    from_json,
     group_journals,
     has_live_writer,
     parse_journal_name,
+    parse_line,
 )
+from zktui.maintenance.state.migrate import upgrade_journal
 from zktui.util.errors import UsageError
 from zktui.util.structs import replace
 from zktui.util.text import sanitize, summarize_names
@@ -138,7 +138,7 @@ def load_report(paths: Sequence[Path]) -> tuple[RunReport | None, str]:
     events: list[JournalEvent] = []
     problems: list[str] = []
     for path in paths:
-        journal_events, problem = salvage_events(path)
+        journal_events, problem = salvage_events(path, earlier=events)
         events += journal_events
         if problem:
             problems.append(problem)
@@ -146,11 +146,11 @@ def load_report(paths: Sequence[Path]) -> tuple[RunReport | None, str]:
     return report, " ".join(problems)
 
 
-def salvage_events(path: Path) -> tuple[tuple[JournalEvent, ...], str]:
+def salvage_events(path: Path, earlier: Sequence[JournalEvent] = ()) -> tuple[tuple[JournalEvent, ...], str]:
     """Return a journal's events up to the first invalid line, and a description of any damage. Never raises.
 
     An unterminated last line is not damage: the process died while writing it, and did not make that change. Only the
-    last copy of the run's state keeps its content.
+    last copy of the run's state keeps its content. `earlier` has the events of the run's previous journals.
     """
     try:
         if not stat.S_ISREG(path.stat().st_mode):
@@ -161,7 +161,7 @@ def salvage_events(path: Path) -> tuple[tuple[JournalEvent, ...], str]:
         return (), f"Cannot read {path.name}: {error.strerror}."
     if problem:
         problem = f"{path.name} {problem}."
-    return tuple(events), problem
+    return upgrade_journal(events, earlier), problem
 
 
 def _parse_events(lines: Iterable[bytes]) -> tuple[list[JournalEvent], str]:
@@ -175,9 +175,10 @@ def _parse_events(lines: Iterable[bytes]) -> tuple[list[JournalEvent], str]:
             break
 
         try:
-            parsed = cast(JsonValue, json.loads(line))
-            event = from_json(parsed if isinstance(parsed, dict) else {})
-        except ValueError, RecursionError:
+            event = parse_line(line)
+        except NewerJournalError as error:
+            return events, f"was {error}"
+        except ValueError:
             return events, f"is corrupted at line {number}"
         if event.seq != number:
             return events, f"is corrupted: line {number} has sequence number {event.seq}"

@@ -51,7 +51,7 @@ def build_session_section(report: RunReport) -> Section:
         for step in count.steps:
             rows.append((to_time_cell(step.timestamp, TextStyle.MUTED), str(step.count), step.describe_step() + name))
 
-    # Journals of zktui 0.1 do not record whether the pods lingered.
+    # A journal may not record whether the pods lingered.
     has_advice = get_text(report.plan, "clients", "linger") not in ("", LingerCoverage.ALL)
     return build_section(
         "Client sessions",

@@ -9,7 +9,7 @@ from zktui.maintenance.report.blind_spots import describe_remote_parts, describe
 from zktui.maintenance.report.brief import build_results_section, build_unusual_section, describe_work
 from zktui.maintenance.report.cells import EMPTY_CELL, describe_events, strip_session_counts, to_time_cell
 from zktui.maintenance.report.client_section import build_probe_section, build_session_section, iter_session_rows
-from zktui.maintenance.report.model import NO_END_MESSAGE, STATUS_UNATTENDED, RunReport
+from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport
 from zktui.maintenance.report.node_work import describe_evidence
 from zktui.maintenance.report.outages import (
     BELOW_MAJORITY,
@@ -21,6 +21,7 @@ from zktui.maintenance.report.outages import (
 )
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
 from zktui.maintenance.report.quorum_section import build_quorum_section
+from zktui.maintenance.state.inferred_outcome import NO_END_MESSAGE
 from zktui.maintenance.state.journal_metadata import format_given_flags, parse_context, to_connection_flags
 from zktui.maintenance.state.lease import parse_holder
 from zktui.maintenance.state.next_steps import list_next_steps

@@ -11,7 +11,7 @@ from zktui.core.advice.crowding import CrowdedNode
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.kube.unstructured import Unstructured, get_float, get_objects, get_string, get_strings
 from zktui.maintenance.model.outcome import MAX_LISTED_NODES, RunOutcome
-from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue, NodeStep, RunStatus
+from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue, RunStatus
 from zktui.maintenance.report.blind_spots import (
     BlindSpot,
     count_remote_parts,
@@ -31,14 +31,12 @@ from zktui.maintenance.report.outages import (
     split_parts,
 )
 from zktui.maintenance.report.session_counts import collect_session_counts
-from zktui.maintenance.state.node_annotations import select_autoscaler_values
+from zktui.maintenance.state.inferred_outcome import infer_outcome
 from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
 
 STATUS_UNATTENDED = "unattended"
 """The status of a run whose process exited or died before the journal recorded the run's end."""
-NO_END_MESSAGE = "The program ended before the run did."
-"""The `message` in the JSON report of a run whose journal has no end. Stored reports pin it."""
 AFTER_RUN_KEY = "afterRun"
 MESSAGE_KINDS = (
     JournalKind.PAUSE,
@@ -254,35 +252,33 @@ def _only_discards(part: Sequence[JournalEvent]) -> bool:
 
 def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, RunOutcome]:
     """Return the final status and the outcome. Only the newest part can end the run."""
-    inferred = _infer_outcome(events)
+    inferred = infer_outcome(events)
     uncordoned: list[str] = []
     for event in reversed(events):
         if is_after_run(event):
             uncordoned.append(event.node)
-        if event.is_outcome or event.kind in (JournalKind.DONE, JournalKind.FAILED):
+        if event.is_outcome:
             status = _STATUS_BY_EVENT_KIND.get(event.kind, STATUS_UNATTENDED)
-            outcome = _read_outcome(event, status, inferred)
+            outcome = _read_outcome(event, inferred)
             return status, _drop_cordons(outcome, uncordoned, get_string(event.data, "cordonText"))
         if event.kind == JournalKind.PLAN:
             break
     return STATUS_UNATTENDED, inferred
 
 
-def _read_outcome(event: JournalEvent, status: str, inferred: RunOutcome) -> RunOutcome:
-    """Return the outcome that the event records, with the `inferred` values for what it lacks."""
+def _read_outcome(event: JournalEvent, inferred: RunOutcome) -> RunOutcome:
+    """Return the outcome that the event records, with the `inferred` values for what only the state records."""
     data = event.data
-    seems_resumable = inferred.is_resumable and status != RunStatus.DONE
     return replace(
         inferred,
         headline=event.text,
         is_degraded=data.get("degraded") is True,
         not_back=get_strings(data, "notBack"),
         crowded=tuple(map(_read_crowded_node, get_objects(data, "crowdedNodes"))),
-        is_resumable=data.get("resumable", seems_resumable) is True,
-        # Earlier releases recorded only the cordoned nodes, or none of these.
-        cordoned=get_strings(data, "cordoned") if "cordoned" in data else inferred.cordoned,
-        finished=get_strings(data, "finished") if "finished" in data else inferred.finished,
-        remaining=get_strings(data, "remaining") if "remaining" in data else inferred.remaining,
+        is_resumable=data.get("resumable") is True,
+        cordoned=get_strings(data, "cordoned"),
+        finished=get_strings(data, "finished"),
+        remaining=get_strings(data, "remaining"),
     )
 
 
@@ -315,35 +311,6 @@ _STATUS_BY_EVENT_KIND = {
     JournalKind.FAILED: RunStatus.FAILED.value,
     JournalKind.ABORT: RunStatus.ABORTED.value,
 }
-
-
-def _infer_outcome(events: Sequence[JournalEvent]) -> RunOutcome:
-    """Return the outcome of a killed process by its last recorded state. A cordon that it announced counts as made."""
-    newest_first = (event.data.get("state") for event in reversed(events))
-    state = next((state for state in newest_first if isinstance(state, dict)), None)
-    if state is None:
-        return RunOutcome(NO_END_MESSAGE)
-
-    nodes = get_objects(state, "nodes")
-    cordoned = [get_string(node, "node") for node in nodes if node.get("cordoned") is True]
-    pending_action = get_strings(state, "doing")
-    if len(pending_action) == 2 and pending_action[0] == "cordon":
-        cordoned.append(pending_action[1])
-
-    protected = (node for node in nodes if "protection" in node)
-    steps = {get_string(node, "node"): get_string(node, "step") for node in nodes}
-    finished = tuple(name for name, step in steps.items() if step in (NodeStep.VERIFIED, NodeStep.LEFT_CORDONED))
-    remaining = tuple(name for name, step in steps.items() if name not in finished and step != NodeStep.SKIPPED)
-    namespace = next(get_string(event.data, "namespace") for event in events if "state" in event.data)
-    return RunOutcome(
-        headline=NO_END_MESSAGE,
-        finished=finished,
-        remaining=remaining,
-        cordoned=tuple(dict.fromkeys(cordoned)),
-        protected={get_string(node, "node"): select_autoscaler_values(node["protection"]) for node in protected},
-        is_resumable=bool(remaining),
-        namespace=namespace,
-    )
 
 
 def _iter_member_names(plan: Mapping[str, JsonValue]) -> Iterator[str]:

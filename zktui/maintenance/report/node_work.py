@@ -46,7 +46,7 @@ class NodeEvidence(Struct, frozen=True):
 
 
 def collect_evidence(events: Sequence[JournalEvent]) -> dict[str, NodeEvidence]:
-    """Return the evidence by node name. Nodes that were never held, and journals of zktui 0.1, have none."""
+    """Return the evidence by node name. Nodes that were never held have none."""
     evidence: dict[str, NodeEvidence] = {}
     for event in events:
         ends_work = event.kind == JournalKind.WORK and "outcome" in event.data
@@ -95,7 +95,7 @@ def _apply_check(evidence: NodeEvidence, data: Mapping[str, JsonValue]) -> NodeE
         result = NodeCheckResult(
             NodeCheck(data.get("check")), CheckStatus(data.get("status")), get_string(data, "detail")
         )
-    except ValueError:  # written by a later release
+    except ValueError:  # a check or a status that this version does not know
         return evidence
     others = (other for other in evidence.checks if other.check is not result.check)
     return replace(evidence, checks=(*others, result))

@@ -14,8 +14,6 @@ from msgspec import Struct
 
 from zktui.core.kube.unstructured import Unstructured, get_float, get_items, get_string
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.quorum_verifier import majority_size
-from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
@@ -60,7 +58,7 @@ class QuorumPeriod(Struct, frozen=True):
     update: str = ""
     """The workload whose rolling update had stopped the previous leader."""
     in_planned_election: bool = False
-    """Whether the ensemble was replacing a leader that the run had evicted. Journals before 0.6.0 do not say."""
+    """Whether the ensemble is known to have been replacing a leader that the run had evicted."""
 
     @property
     def seconds(self) -> float:
@@ -165,21 +163,18 @@ def _parse_period(event: JournalEvent, part: int) -> QuorumPeriod | None:
     first_poll = _get_poll(event.data, "reading")
     if event.kind != JournalKind.QUORUM or first_poll is None:
         return None
-    serving = int(get_float(event.data, "serving"))
-    voters = int(get_float(event.data, "voters"))
-    enough = event.data.get("enough")
     return QuorumPeriod(
         timestamp=event.timestamp,
         ensemble=get_string(event.data, "ensemble"),
         health=get_string(event.data, "health"),
-        serving=serving,
-        voters=voters,
+        serving=int(get_float(event.data, "serving")),
+        voters=int(get_float(event.data, "voters")),
         leader=get_string(event.data, "leader"),
         epoch=int(get_float(event.data, "epoch")) if event.data.get("epoch") is not None else None,
         first_poll=first_poll,
         previous_poll=_get_poll(event.data, "before"),
         part=part,
-        has_majority=enough if isinstance(enough, bool) else serving >= majority_size(voters),
+        has_majority=event.data.get("enough") is True,
         timeouts_only=event.data.get("late") is True,
         update=get_string(event.data, "update"),
         in_planned_election=event.data.get("plannedElection") is True,
@@ -189,21 +184,9 @@ def _parse_period(event: JournalEvent, part: int) -> QuorumPeriod | None:
 def _add_last_polls(states: Sequence[QuorumPeriod], part: Sequence[JournalEvent]) -> list[QuorumPeriod]:
     """Return one ensemble's states, each with the last poll that showed it."""
     polls = [(following.previous_poll or state.first_poll).start for state, following in pairwise(states)]
-    polls.append(max(states[-1].first_poll.start, _find_last_poll(states[-1], part)))
+    recorded = filter(None, (_get_poll(event.data, "polled") for event in part))  # Each covers all ensembles.
+    polls.append(max(poll.start for poll in (states[-1].first_poll, *recorded)))
     return [replace(state, last_poll=poll) for state, poll in zip(states, polls, strict=True)]
-
-
-def _find_last_poll(state: QuorumPeriod, part: Sequence[JournalEvent]) -> float:
-    """Return when the last poll in this journal began. Every poll covers all ensembles of the run.
-
-    Older journals record no polls, but a run renews its Lease only right after one.
-    """
-    polls = (_get_poll(event.data, "polled") for event in part)
-    starts = [poll.start for poll in polls if poll is not None]
-    if starts:
-        return max(starts)
-    renewed = max((event.timestamp for event in part if event.kind == JournalKind.RENEW), default=state.timestamp)
-    return state.first_poll.end + (renewed - state.timestamp) - EVIDENCE_MAX_AGE
 
 
 def _discount_timeouts(states: Sequence[QuorumPeriod]) -> list[QuorumPeriod]:

@@ -9,7 +9,7 @@ from zktui.util.structs import replace
 
 
 def collect_session_counts(events: Iterable[JournalEvent]) -> tuple[SessionCount, ...]:
-    """Return each ensemble's count. There are none in the journals of 0.2.0 and earlier.
+    """Return each ensemble's count. A journal may have none.
 
     A `sessions` event has only the steps that changed, and a run's last event has the whole count. Without that last
     event, the end of the run was not counted.

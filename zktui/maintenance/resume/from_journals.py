@@ -13,9 +13,15 @@ from msgspec import Struct
 
 from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
-from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeRun, RunStatus
+from zktui.maintenance.model.run import JournalEvent, NodeRun, RunStatus
 from zktui.maintenance.resume.restore import may_be_cordoned_by_run
-from zktui.maintenance.state.journal import JournalError, from_json, group_journals, has_live_writer, iter_journal_lines
+from zktui.maintenance.state.journal import (
+    JournalError,
+    group_journals,
+    has_live_writer,
+    iter_journal_lines,
+    parse_line,
+)
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, find_context, to_connection_flags
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
 
@@ -28,7 +34,7 @@ class JournaledRun(Struct, frozen=True):
 
     run_id: str
     context: ClusterContext | None
-    """The run's cluster, or None if the version that wrote the journal did not record it."""
+    """The run's cluster, or None if the journal does not record it."""
     holder: str
     status: RunStatus
     nodes: tuple[NodeRun, ...]
@@ -148,9 +154,8 @@ def _read_lines(path: Path) -> list[bytes]:
 def _parse_event(line: bytes) -> JournalEvent | None:
     """Decode one line, or return None. A journal has thousands of lines, so callers decode only those they need."""
     try:
-        parsed: JsonValue = json.loads(line)
-        return from_json(parsed) if isinstance(parsed, dict) else None
-    except ValueError, RecursionError:
+        return parse_line(line)
+    except ValueError:
         return None
 
 

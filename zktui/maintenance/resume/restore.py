@@ -110,7 +110,7 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
         ),
         cordon=_restore_cordon_state(record, run, inputs.snapshot),
         drain=DrainState(evicted=_list_possibly_evicted(record, inputs), overrides=record.overrides),
-        requests=UserRequests(skipping=record.skipping),
+        requests=UserRequests(skipping=record.skipping, extra_uncordons=record.uncordoning),
         observed=ObservedState(up_at_start=record.up_at_start, pools=record.pools),
     )
 

@@ -110,10 +110,7 @@ def _require_boot_ids(record: LeaseRecord, snapshot: ClusterSnapshot) -> None:
 
 
 def _require_safe_replacement(plan: Plan, *, is_added: bool) -> None:
-    """Raise `RunStartError` if --until replaced needs an acknowledgment that the run does not have.
-
-    A run of zktui 0.2 was never asked about the control plane.
-    """
+    """Raise `RunStartError` if --until replaced needs an acknowledgment that the run does not have."""
     codes = (CONTROL_PLANE_CODE, LOCAL_VOLUME_CODE, DATA_LOSS_CODE) if is_added else (CONTROL_PLANE_CODE,)
     for finding in plan.unacknowledged:
         code, _, _ = finding.code.partition(":")
@@ -227,10 +224,9 @@ class RunLoader:
 
         adds_replacement = changes.until is Until.REPLACED and record.options.until is not Until.REPLACED
         stored_command = record.options.exec
-        lapsed_codes = record.lapsed_codes
+        options = record.options
         if adds_replacement:  # Who has accepted a control-plane node's reboot has not accepted its deletion.
-            lapsed_codes |= {CONTROL_PLANE_CODE}
-        options = replace(record.options, acknowledged=record.options.acknowledged - lapsed_codes)
+            options = replace(options, acknowledged=options.acknowledged - {CONTROL_PLANE_CODE})
         require_fitting_until(options, changes)
         record = change_options(record, changes.apply(options))
         if is_command_needed(record, run.events):

@@ -82,7 +82,7 @@ def _choose_queries(
     has_short_workload = False
     for workload in sorted(workloads, key=lambda workload: workload.key):
         if not workload.is_replicated:
-            # Other kinds have no selector that the released roles can read, so their namespace's pods are watched.
+            # Other kinds have no selector that a run's roles can read, so their namespace's pods are watched.
             queries[workload] = _PodQuery(workload.namespace, selector="", is_repeated=True)
             continue
 

@@ -1,4 +1,4 @@
-"""Read the earlier templates that decide what replaces a member. This is optional: no role for a run allows it."""
+"""Read the earlier templates that decide what replaces a member. A run also works without the permission."""
 
 from collections.abc import Iterable, Mapping
 

@@ -20,7 +20,6 @@ class IntentVerb(enum.StrEnum):
 class Intent(NamedTuple):
     """A change that is about to be sent."""
 
-    verb: IntentVerb | str
-    """A plain string in a decoded record, since a later release may add verbs. Compare it with `==`, not `is`."""
+    verb: IntentVerb
     target: str
     """The pod's UID for `EVICT`, a description of the change for `REMEDIATE`, and otherwise the node's name."""

@@ -17,6 +17,7 @@ from zktui.core.advice import command_hints
 from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
+from zktui.maintenance.state.migrate import JOURNAL_VERSION, upgrade_journal
 from zktui.util.bounded_read import iter_lines, open_regular_file
 from zktui.util.structs import replace
 
@@ -31,6 +32,10 @@ JOURNAL_ERROR_HINT = (
 
 class JournalError(Exception):
     """The journal cannot be read or reliably written. The message gives the reason, and nothing was changed."""
+
+
+class NewerJournalError(ValueError):
+    """A line begins a journal of a later format, which this version could misread."""
 
 
 class Journal:
@@ -65,7 +70,7 @@ class FileJournal(Journal):
     """
 
     def __init__(self, path: Path) -> None:
-        """Open and lock the file. The first line records the connected cluster."""
+        """Open and lock the file. The first line records the format and the connected cluster."""
         super().__init__()
         self.path = path
         self._context = command_hints.get_cluster_context()
@@ -87,8 +92,10 @@ class FileJournal(Journal):
         if self._error:
             raise JournalError(self._error)
 
-        if self._context is not None and not self._events:
-            event = replace(event, data={**event.data, CONTEXT_KEY: context_to_json(self._context)})
+        if not self._events:
+            event = replace(event, version=JOURNAL_VERSION)
+            if self._context is not None:
+                event = replace(event, data={**event.data, CONTEXT_KEY: context_to_json(self._context)})
         numbered = replace(event, seq=len(self._events) + 1)
         line = _encode_line(numbered)
 
@@ -135,6 +142,8 @@ def to_json(event: JournalEvent) -> dict[str, JsonValue]:
     for name, value in (("node", event.node), ("pod", event.pod), ("uid", event.uid)):
         if value:
             fields[name] = value
+    if event.version is not None:
+        fields["v"] = event.version
     if event.is_routine:
         fields["routine"] = True
     if event.data:
@@ -142,8 +151,15 @@ def to_json(event: JournalEvent) -> dict[str, JsonValue]:
     return fields
 
 
-def from_json(fields: Mapping[str, JsonValue]) -> JournalEvent:
-    """Decode the event of one line. Raise `ValueError` if the object is not an event."""
+def parse_line(line: bytes) -> JournalEvent:
+    """Decode the event of one line, which `upgrade_journal` has yet to see. Raise `ValueError` if it is no event."""
+    fields = _parse_object(line)
+    version = fields.get("v")
+    if not isinstance(version, int | None):
+        raise ValueError("invalid version")
+    if version is not None and version > JOURNAL_VERSION:
+        raise NewerJournalError(f"written by a newer zktui (version {version}; supported up to {JOURNAL_VERSION})")
+
     seq = fields.get("seq")
     timestamp = fields.get("time")
     kind = fields.get("kind")
@@ -164,6 +180,7 @@ def from_json(fields: Mapping[str, JsonValue]) -> JournalEvent:
         uid=str(fields.get("uid", "")),
         data=data if isinstance(data, dict) else {},
         is_routine=fields.get("routine") is True,
+        version=version,
     )
 
 
@@ -175,13 +192,15 @@ def read_journal(path: Path) -> tuple[JournalEvent, ...]:
     events: list[JournalEvent] = []
     for number, line in enumerate(iter_journal_lines(path), 1):
         try:
-            event = from_json(_parse_object(line))
+            event = parse_line(line)
+        except NewerJournalError as error:
+            raise JournalError(f"The journal {path} was {error}.") from error
         except ValueError as error:
             raise JournalError(f"The journal {path} is corrupted at line {number}: {error}.") from error
         if event.seq != number:
             raise JournalError(f"The journal {path} is corrupted at line {number}: unexpected seq {event.seq}.")
         events.append(event)
-    return tuple(events)
+    return upgrade_journal(events)
 
 
 def iter_journal_lines(path: Path) -> Iterator[bytes]:
@@ -198,7 +217,10 @@ def iter_journal_lines(path: Path) -> Iterator[bytes]:
 
 
 def _parse_object(line: bytes) -> Mapping[str, JsonValue]:
-    parsed = cast(JsonValue, json.loads(line))
+    try:
+        parsed = cast(JsonValue, json.loads(line))
+    except RecursionError as error:
+        raise ValueError("nested too deeply") from error
     if not isinstance(parsed, dict):
         raise ValueError("not a JSON object")
     return parsed

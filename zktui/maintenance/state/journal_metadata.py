@@ -26,8 +26,7 @@ from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.maintenance.state.run_state import MachineState
 
-_SIGNS_OF_YES = frozenset({ELECTIONS_CODE, BUDGET_NEVER_CODE})
-_IMPLIED_BY_YES = _SIGNS_OF_YES | {NO_LANDING_CODE}
+_IMPLIED_BY_YES = frozenset({ELECTIONS_CODE, BUDGET_NEVER_CODE, NO_LANDING_CODE})
 
 
 def plan_to_json(state: MachineState) -> dict[str, JsonValue]:
@@ -102,7 +101,7 @@ def format_option_flags(options: Mapping[str, JsonValue]) -> list[str]:
     flags: list[str] = []
     for key, value in options.items():
         spec = OPTION_SPECS_BY_FIELD.get(key)
-        flag = spec.flag if spec is not None else f"--{key.replace('_', '-')}"  # an option of another version
+        flag = spec.flag if spec is not None else f"--{key.replace('_', '-')}"
         if value is False and spec is not None and spec.kind is OptionKind.OVERRIDE:
             flags.append(f"--no-{spec.name}")
         elif isinstance(value, bool):
@@ -121,14 +120,11 @@ def _format_flag_value(key: str, value: JsonValue) -> str:
 
 
 def format_given_flags(options: Mapping[str, JsonValue]) -> list[str]:
-    """Convert the result of `options_to_json` to flags, without --exec, --until and what other flags imply.
-
-    A journal does not record --yes. The two acknowledgments that it implies in every release stand for it.
-    """
+    """Convert the result of `options_to_json` to flags, without --exec, --until and what other flags imply."""
     given: dict[str, JsonValue] = {key: value for key, value in options.items() if key not in ("exec", "until")}
-    codes = get_strings(options, "acknowledged")
-    is_yes = _SIGNS_OF_YES.issubset(codes)
+    is_yes = options.get("yes") is True
     if is_yes:
+        codes = get_strings(options, "acknowledged")
         given["acknowledged"] = [code for code in codes if code not in _IMPLIED_BY_YES]
         given = {"yes": True, **given}
 
@@ -141,7 +137,7 @@ def format_given_flags(options: Mapping[str, JsonValue]) -> list[str]:
 
 
 CONTEXT_KEY = "place"
-"""The key of the cluster context in the data of a journal's first line. Journals of zktui 0.1 lack it."""
+"""The key of the cluster context in the data of a journal's first line. It is optional."""
 
 
 def context_to_json(context: ClusterContext) -> dict[str, JsonValue]:

@@ -1,7 +1,6 @@
 """The JSON format of a run's record in its Lease. docs/reference/stored-formats.md describes each key.
 
-The parts for --exec, --until and the node checks have keys of their own, which earlier releases ignore. Those would
-reject a record with an unknown option or step. No part holds the command or its output.
+No part holds the --exec command or its output.
 """
 
 from typing import Annotated, Any
@@ -12,30 +11,45 @@ from msgspec.structs import astuple
 from zktui.core.kube.objects import NodeInfo
 from zktui.core.zookeeper.peer_paths import PeerPath
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.node_checks import PoolRecord
+from zktui.maintenance.model.node_checks import Baseline, PoolRecord
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome
-from zktui.maintenance.model.options import Options, Until
+from zktui.maintenance.model.options import HoldKind, NodeCheck, Until
+from zktui.maintenance.model.outcome import UnplannedEvent
 from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.model.run import JsonValue, NodeStep, PodStep, RunStatus
-
-WORK_OPTIONS = ("exec", "until", "hold_timeout", "no_wait_for")
-"""The options that are stored in `work` and `checks`, and never in `options`."""
+from zktui.maintenance.state.intent import Intent
 
 
 class _Stored(Struct, rename="camel", omit_defaults=True):
     """A JSON object, whose keys are written in the order of the fields. A field that can be UNSET rejects null."""
 
 
-class StoredWorkOptions(_Stored, forbid_unknown_fields=True):
-    exec: bool
-    until: Until | None
-    """Never `Until.EXITED`, which earlier releases reject. See `StoredRun.until_exited`."""
-    timeout: Annotated[float, Meta(ge=0)]
+class StoredOptions(Struct, omit_defaults=True, forbid_unknown_fields=True):
+    """The fields of `Options`, with what an absent key means. An unknown key is an error: it could restrict the run."""
+
+    grace_period: int | None = None
+    timeout: float = 0.0
+    delete_emptydir_data: bool = False
+    ignore_daemonsets: bool = False
+    force: bool = False
+    pod_selector: str = ""
+    skip_wait_for_delete_timeout: int = 0
+    accept_outage: bool = False
+    spare: int | None = None
+    dwell: float | None = None
+    hold: tuple[HoldKind, float] = (HoldKind.ASK, 0.0)
+    keep_node: bool | None = None
+    probe: bool = True
+    probe_writes: bool = False
+    acknowledged: frozenset[str] = frozenset()
+    exec: bool = False
+    until: Until | None = None
+    hold_timeout: Annotated[float, Meta(ge=0)] = 1800.0
+    no_wait_for: frozenset[NodeCheck] = frozenset()
+    yes: bool = False
 
 
 class StoredChecks(_Stored):
-    off: tuple[str, ...] = ()
-    timeout: Annotated[float, Meta(ge=0)] = Options().hold_timeout
     pools: PoolRecord | None = None
 
 
@@ -104,7 +118,7 @@ class StoredNode(_Stored):
     protection: dict[str, str | None] | UnsetType = UNSET
     before: StoredNodeInfo | UnsetType = UNSET
     work: StoredWork | UnsetType = UNSET
-    baseline: dict[str, Any] | UnsetType = UNSET
+    baseline: Baseline | UnsetType = UNSET
     pods: tuple[StoredPod, ...] = ()
 
 
@@ -116,8 +130,6 @@ class StoredRun(
         "evicted": "sent",
         "intent": "doing",
         "failed_paths": "failedPaths",
-        "evicts_unbound": "evictsUnbound",
-        "until_exited": "untilExited",
     },
 ):
     v: int
@@ -128,25 +140,21 @@ class StoredRun(
     current: int
     ensembles: tuple[EnsembleKey, ...]
     nodes: tuple[StoredNode, ...]
-    options: dict[str, Any]
+    options: StoredOptions
     owner_groups: tuple[Any, ...] = ()
-    work: StoredWorkOptions | UnsetType = UNSET
-    checks: dict[str, Any] = {}
+    checks: StoredChecks | UnsetType = UNSET
     evicted: tuple[str, ...] = ()
     overrides: tuple[tuple[str, GateName], ...] = ()
-    intent: tuple[str, str] | UnsetType = UNSET
+    intent: Intent | UnsetType = UNSET
     skipping: str = ""
+    uncordoning: tuple[str, ...] = ()
     note: str = ""
     part: int = 1
     message: str = ""
     discarded: bool = False
     up: tuple[tuple[str, ...], ...] = ()
-    unplanned: tuple[dict[str, Any], ...] = ()
+    unplanned: tuple[UnplannedEvent, ...] = ()
     failed_paths: tuple[tuple[PeerPath, str], ...] = ()
-    evicts_unbound: bool = False
-    """Set with the acknowledgment `two-waiting`. Without it, that code is from 0.6.0, and allows no eviction."""
-    until_exited: bool = False
-    """Set with `--until exited`. To an earlier release, a command without `until` means the same."""
 
 
 def node_info_to_json(info: NodeInfo) -> JsonValue:

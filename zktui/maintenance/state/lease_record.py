@@ -16,37 +16,30 @@ from zktui.core.kube.objects import Lease, NodeInfo, PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.peer_paths import PathResult, PathResults, PathStatus, PeerPath
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, PoolRecord, Workload
+from zktui.maintenance.model.node_checks import Agent, Baseline, PoolRecord, Workload
 from zktui.maintenance.model.node_work import NodeCommandResult, NodeHealth, NodeWork
 from zktui.maintenance.model.object_names import PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION, STATE_ANNOTATION
-from zktui.maintenance.model.options import TWO_WAITING_CODE, ExecCommand, Hold, HoldKind, NodeCheck, Options, Until
-from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
+from zktui.maintenance.model.options import ExecCommand, Hold, Options
+from zktui.maintenance.model.outcome import UnplannedEvent
 from zktui.maintenance.model.plan import DrainAction, GateName, NodePlan, PodDrainVerdict
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, RunStatus
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.state.intent import Intent
 from zktui.maintenance.state.lease_format import (
-    WORK_OPTIONS,
     StoredChecks,
     StoredNode,
     StoredNodeInfo,
+    StoredOptions,
     StoredPod,
     StoredRun,
     StoredTracker,
     StoredWork,
-    StoredWorkOptions,
 )
+from zktui.maintenance.state.migrate import RECORD_VERSION, upgrade_record
 from zktui.maintenance.state.run_state import MachineState
 from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
 from zktui.util.structs import replace
 
-RECORD_VERSION = 1
-WORK_RECORD_VERSION = 2
-"""The version of an unfinished run with --exec or --until, which zktui 0.1 must not resume without that work."""
-CHECKS_RECORD_VERSION = 3
-"""The version of an unfinished run that owes a node check, which zktui 0.2 would skip if it resumed the run."""
-NEW_NODE_RECORD_VERSION = 4
-"""The version while a member waits for a new node. zktui 0.6 would start the maintenance of its old one meanwhile."""
 MAX_RECORD_BYTES = 200_000
 MAX_RECORDED_UNPLANNED = 20
 """The most unplanned events, and names in each, that a record keeps. The journal has all."""
@@ -85,6 +78,8 @@ class LeaseRecord(Struct, frozen=True, kw_only=True):
     """The change that was about to be sent."""
     skipping: str = ""
     """The node that the user skipped and that is not uncordoned yet."""
+    uncordoning: tuple[str, ...] = ()
+    """The nodes other than the current one whose cordon the run has yet to lift."""
     note: str = ""
     message: str = ""
     part: int = 1
@@ -98,8 +93,6 @@ class LeaseRecord(Struct, frozen=True, kw_only=True):
     pools: PoolRecord | None = None
     failed_paths: PathResults = {}
     """The election paths whose last test failed. Each is due to be tested again."""
-    lapsed_codes: frozenset[str] = frozenset()
-    """The acknowledgments that allowed less in the release that took them. A resume does not rely on them."""
 
     def get_step(self, node: NodeRun) -> NodeStep:
         """Return the node's step, or the step at which it was stopped."""
@@ -109,11 +102,10 @@ class LeaseRecord(Struct, frozen=True, kw_only=True):
 def encode_record(state: MachineState, *, comparable: bool = False) -> str:
     """Encode the state as one line of JSON. `comparable` omits messages and times, so that records can be compared."""
     run = state.run
-    options = state.run.plan.options
     status = state.closing or state.run.status
     owner_groups = tuple(map(owner_groups_to_json, state.ensembles))
     stored = StoredRun(
-        v=_choose_version(state),
+        v=RECORD_VERSION,
         run=run.id,
         who=state.holder,
         started=0 if comparable else round(state.start.timestamp, 1),
@@ -121,33 +113,27 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
         current=run.current,
         ensembles=tuple(e.key for e in state.ensembles),
         nodes=tuple(_encode_node(state, node, comparable=comparable) for node in run.nodes),
-        options=_encode_options(options),
+        options=_encode_options(run.plan.options),
         owner_groups=owner_groups if any(owner_groups) else (),
         evicted=_list_sent_uids(state, comparable=comparable),
         overrides=tuple(sorted(state.drain.overrides)),
         intent=state.intent or UNSET,
         skipping=state.requests.skipping,
+        uncordoning=tuple(name for name in state.requests.extra_uncordons if name in run.cordoned),
         note=run.note,
         part=state.start.part,
         message="" if comparable else run.message,
         discarded=state.start.abandoning,
-        evicts_unbound=TWO_WAITING_CODE in options.acknowledged,
         up=_encode_up_at_start(state),
         unplanned=tuple(_encode_unplanned(e, comparable=comparable) for e in run.unplanned[:MAX_RECORDED_UNPLANNED]),
     )
 
     if status is not RunStatus.DONE:
         stored.failed_paths = _encode_failed_paths(state)
-        checks = StoredChecks(off=tuple(sorted(options.no_wait_for)), pools=state.observed.pools)
-        if options.has_work:
-            stored.work = StoredWorkOptions(
-                exec=options.exec is not None, until=options.node_condition, timeout=options.hold_timeout
-            )
-            stored.until_exited = options.until is Until.EXITED
-        else:
-            checks.timeout = options.hold_timeout
-        stored.checks = to_builtins(checks, order="deterministic")
-    return json.dumps(to_builtins(stored), ensure_ascii=False, separators=(",", ":"))
+        if state.observed.pools is not None:
+            stored.checks = StoredChecks(state.observed.pools)
+    document = to_builtins(stored, order="deterministic")  # so that equal records have equal text
+    return json.dumps(document, ensure_ascii=False, separators=(",", ":"))
 
 
 def _encode_failed_paths(state: MachineState) -> tuple[tuple[PeerPath, str], ...]:
@@ -163,40 +149,9 @@ def _encode_up_at_start(state: MachineState) -> tuple[tuple[str, ...], ...]:
     return tuple(tuple(sorted(up.get(ensemble.key, ()))) for ensemble in state.ensembles)
 
 
-def _encode_unplanned(event: UnplannedEvent, *, comparable: bool) -> dict[str, Any]:
+def _encode_unplanned(event: UnplannedEvent, *, comparable: bool) -> UnplannedEvent:
     seconds = 0.0 if comparable else round(event.seconds, 1)
-    return to_builtins(replace(event, names=event.names[:MAX_RECORDED_UNPLANNED], seconds=seconds))
-
-
-def _choose_version(state: MachineState) -> int:
-    """Return the lowest version whose readers can resume the run safely."""
-    options = state.run.plan.options
-    if (state.closing or state.run.status) is RunStatus.DONE or not _is_unfinished(state):
-        return RECORD_VERSION
-    if any(pod.awaits_new_node and pod.step is not PodStep.REJOINED for pod in state.iter_pods()):
-        return NEW_NODE_RECORD_VERSION
-
-    owes_node_check = any(_owes_check(node, has_work=options.has_work) for node in state.run.nodes)
-    owes_capacity_check = state.observed.pools is not None and not state.run.is_on_last_node
-    if owes_node_check or owes_capacity_check:
-        return CHECKS_RECORD_VERSION
-    return WORK_RECORD_VERSION if options.has_work else RECORD_VERSION
-
-
-def _owes_check(node: NodeRun, *, has_work: bool) -> bool:
-    """Return whether a check of the node is unmet, or has yet to show that the node's work broke nothing."""
-    is_open = node.baseline is not None or not node.step.is_finished
-    is_unmet = is_open and any(result.status is CheckStatus.UNMET for result in node.checks)
-    has_pods_to_check = node.baseline is not None and bool(node.baseline.agents or node.baseline.workloads)
-    return is_unmet or (has_work and has_pods_to_check)
-
-
-def _is_unfinished(state: MachineState) -> bool:
-    """Return whether the run can be resumed, and has not been ended for good by `zktui abort`."""
-    status = state.closing or state.run.status
-    if not status.has_ended:
-        return True
-    return bool(state.run.cordoned) and not state.start.abandoning
+    return replace(event, names=event.names[:MAX_RECORDED_UNPLANNED], seconds=seconds)
 
 
 def _select_recorded_pods(node: NodeRun) -> tuple[PodRun, ...]:
@@ -254,7 +209,7 @@ def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> Sto
             outcome=work.outcome,
         )
     if node.baseline is not None:
-        stored.baseline = to_builtins(node.baseline, order="deterministic")  # so that equal records have equal text
+        stored.baseline = node.baseline
     return stored
 
 
@@ -298,12 +253,11 @@ def _encode_tracker(tracker: ReplacementTracker) -> StoredTracker:
     )
 
 
-def _encode_options(options: Options) -> dict[str, Any]:
-    """Encode the options that differ from their defaults."""
-    defaults = asdict(Options())
-    changed = {name: v for name, v in asdict(options).items() if v != defaults[name] and name not in WORK_OPTIONS}
-    special = {"hold": list(astuple(options.hold)), "acknowledged": sorted(options.acknowledged)}
-    return {name: special.get(name, value) for name, value in changed.items()}
+def _encode_options(options: Options) -> StoredOptions:
+    """Encode the options. msgspec omits a default only if it is the same object, so equal values are not passed."""
+    values = asdict(options) | {"hold": astuple(options.hold), "exec": options.exec is not None}
+    defaults = asdict(StoredOptions())
+    return StoredOptions(**{name: value for name, value in values.items() if value != defaults[name]})
 
 
 def build_lease_annotations(state: MachineState, lease: Lease) -> dict[str, str]:
@@ -388,36 +342,33 @@ def decode_record(text: str) -> LeaseRecord:
     try:
         document: Any = json.loads(text)
         _require_supported_version(document)
-        return _decode_run(convert(document, StoredRun))
+        return _decode_run(convert(upgrade_record(document), StoredRun))
     except LeaseRecordError as error:
         raise type(error)(f"Cannot load the run's state: {error}.") from error
-    except (ValueError, ValidationError, KeyError, TypeError, RecursionError) as error:
+    except (ValueError, ValidationError, KeyError, TypeError, AttributeError, RecursionError) as error:
         reason = str(error) if isinstance(error, ValidationError) else f"{type(error).__name__}: {error}"
         raise LeaseRecordError(f"The run's state is corrupted ({reason[:160]}).") from error
 
 
 def _require_supported_version(document: Any) -> None:
     version = document["v"]
-    if isinstance(version, int) and version > NEW_NODE_RECORD_VERSION:
+    if isinstance(version, int) and version > RECORD_VERSION:
         raise NewerRecordError(
-            f"it was written by a newer zktui (state version {version}; supported up to {NEW_NODE_RECORD_VERSION})"
+            f"it was written by a newer zktui (state version {version}; supported up to {RECORD_VERSION})"
         )
-    is_work_record = version == WORK_RECORD_VERSION and "work" in document
-    if version not in (RECORD_VERSION, CHECKS_RECORD_VERSION, NEW_NODE_RECORD_VERSION) and not is_work_record:
+    if version not in range(1, RECORD_VERSION + 1):
         raise LeaseRecordError(f"unsupported version {version!r}")
 
 
 def _decode_run(stored: StoredRun) -> LeaseRecord:
     if not 0 <= stored.current <= len(stored.nodes):
         raise LeaseRecordError(f"node index {stored.current} is out of range ({len(stored.nodes)} nodes)")
-    checks = convert(stored.checks, StoredChecks)
-    options = _decode_options(stored, checks)
     return LeaseRecord(
         run_id=stored.run,
         holder=stored.who,
         started=stored.started,
         status=stored.status,
-        options=options,
+        options=_decode_options(stored.options),
         ensembles=stored.ensembles,
         failed_paths={path: PathResult(PathStatus.FAILED, reason, -math.inf) for path, reason in stored.failed_paths},
         nodes=tuple(_decode_node(node, stored.ensembles) for node in stored.nodes),
@@ -425,37 +376,24 @@ def _decode_run(stored: StoredRun) -> LeaseRecord:
         stopped_step=stored.nodes[stored.current].stopped if stored.current < len(stored.nodes) else None,
         evicted=frozenset(stored.evicted),
         overrides=frozenset(stored.overrides),
-        intent=Intent(*stored.intent) if stored.intent is not UNSET else None,
+        intent=stored.intent if stored.intent is not UNSET else None,
         skipping=stored.skipping,
+        uncordoning=stored.uncordoning,
         note=stored.note,
         message=stored.message,
         part=stored.part,
         owner_groups=stored.owner_groups,
         discarded=stored.discarded,
         up_at_start={key: frozenset(names) for key, names in zip(stored.ensembles, stored.up, strict=False)},
-        # A later release may add kinds.
-        unplanned=tuple(convert(e, UnplannedEvent) for e in stored.unplanned if e["kind"] in tuple(UnplannedKind)),
-        pools=checks.pools,
-        lapsed_codes=frozenset() if stored.evicts_unbound else options.acknowledged & {TWO_WAITING_CODE},
+        unplanned=stored.unplanned,
+        pools=stored.checks.pools if stored.checks is not UNSET else None,
     )
 
 
-def _decode_options(stored: StoredRun, checks: StoredChecks) -> Options:
-    """Decode the options, with an empty command. An unknown one is an error, because it could restrict the run."""
-    for name in stored.options:
-        if name not in Options.__struct_fields__ or name in WORK_OPTIONS:
-            raise LeaseRecordError(f"unknown option {name!r}")
-
-    stored_hold = stored.options.get("hold", astuple(Hold()))
-    hold = Hold(*convert(stored_hold, tuple[HoldKind, float]))
-    off = frozenset(check for check in NodeCheck if check in checks.off)  # a later release may add checks
-    options = replace(convert(stored.options | {"hold": hold}, Options), no_wait_for=off, hold_timeout=checks.timeout)
-
-    work = stored.work
-    if work is UNSET or not (work.exec or work.until):
-        return options
-    until = Until.EXITED if stored.until_exited else work.until
-    return replace(options, exec=ExecCommand() if work.exec else None, until=until, hold_timeout=work.timeout)
+def _decode_options(stored: StoredOptions) -> Options:
+    """Decode the options, with an empty command."""
+    values = asdict(stored) | {"hold": Hold(*stored.hold), "exec": ExecCommand() if stored.exec else None}
+    return Options(**values)
 
 
 def _decode_node(stored: StoredNode, ensembles: Sequence[EnsembleKey]) -> NodeRun:
@@ -472,7 +410,7 @@ def _decode_node(stored: StoredNode, ensembles: Sequence[EnsembleKey]) -> NodeRu
         work=_decode_work(stored.work) if stored.work is not UNSET else None,
         finished_by=stored.finished_by,
         protection=stored.protection if stored.protection is not UNSET else None,
-        baseline=convert(stored.baseline, Baseline) if stored.baseline is not UNSET else None,
+        baseline=stored.baseline if stored.baseline is not UNSET else None,
     )
 
 

@@ -297,10 +297,10 @@ class UserRequests(Struct, frozen=True):
     """The action that the user requested, with its confirmation. It is prepared from the next snapshot."""
     remediations: tuple[Remediation, ...] = ()
     """The remaining changes of the requested action, in order."""
-    extra_uncordon: str = ""
-    """A node other than the current one that the user asked to uncordon."""
-    extra_uncordon_confirmed: bool = False
-    """Whether the user confirmed that the cordon of `extra_uncordon` is lifted even if it is someone else's."""
+    extra_uncordons: tuple[str, ...] = ()
+    """The nodes other than the current one that are to be uncordoned, in order."""
+    confirmed_uncordons: frozenset[str] = frozenset()
+    """Those whose cordon is lifted even if it is someone else's, because the user confirmed that."""
     is_question_open: bool = False
     """Whether the user is being asked whether to abort, quit or skip."""
 

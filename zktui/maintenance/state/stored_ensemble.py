@@ -8,7 +8,7 @@ from typing import Any, cast
 
 from zktui.core.discovery.merge_groups import combine_ensembles
 from zktui.core.kube.objects import OwnerReference, StatefulSet
-from zktui.core.kube.pod_labels import build_lasting_selector, infer_template_labels
+from zktui.core.kube.pod_labels import build_lasting_selector
 from zktui.core.kube.unstructured import get_mapping
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.model.run import JsonValue
@@ -98,8 +98,7 @@ def _decode_group(
     if kind == "statefulset":
         return statefulset_groups.get(uid)
 
-    # The record of an earlier release can have the zone and the region of a pod's node.
-    labels = infer_template_labels({str(key): str(value) for key, value in fields["labels"].items()})
+    labels = {str(key): str(value) for key, value in fields["labels"].items()}
     tick, init, sync = (int(number) for number in fields["ticks"])
     placeholder = StatefulSet(
         namespace,

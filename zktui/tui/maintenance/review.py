@@ -83,7 +83,6 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         Binding("r", "reload", "Refresh"),
         Binding("n", "note", "Note"),
         Binding(COPY_KEY, "copy", "Copy command"),
-        Binding("c", "cordon_ahead", "Cordon ahead (no longer needed)", show=False),
     ]
 
     def __init__(
@@ -305,9 +304,6 @@ class ReviewScreen(TypeAheadGuardMixin, WizardScreen[Engine | ReviewDraft | None
         except RunStartError as error:
             self._remediation_result = Styled(f"{error.message} {error.hint}".strip(), TextStyle.BAD)
         self.action_reload()
-
-    def action_cordon_ahead(self) -> None:
-        self.notify("This key is no longer needed: each node is cordoned only at its turn.")
 
     def action_options(self) -> None:
         self._edit_options("Options", work_only=False)

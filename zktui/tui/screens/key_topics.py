@@ -141,7 +141,6 @@ TASK_TOPICS = {
         "ReviewScreen.toggle_details": "Show or hide the simulation",
         "ReviewScreen.note": "Add a note to the run",
         "ReviewScreen.copy": "Copy the command line",
-        "ReviewScreen.cordon_ahead": "Cordon ahead (no longer needed)",
     },
     "Control the run": {
         "RunScreen.uncordon": "Uncordon the node",

@@ -171,7 +171,6 @@ def test_plan_of_a_reboot_fits_a_small_terminal(names):
 def test_every_changed_option_is_shown():
     options = Options(
         force=True,
-        cordon_ahead=False,
         keep_node=True,
         probe=False,
         probe_writes=True,
@@ -188,7 +187,6 @@ def test_every_changed_option_is_shown():
 
     assert get_flags(options) == {
         "--force",
-        "--no-cordon-ahead",
         "--keep-node",
         "--no-probe",
         "--probe-writes",
@@ -249,7 +247,7 @@ def test_json_has_steps_and_client_impact() -> None:
     assert members[0]["connections"] is None
     gates = members[0]["gates"]
     assert isinstance(gates, list) and len(gates) == 6
-    assert {"clientGapSeconds", "shortestSessionTimeoutSeconds", "cordonedAhead", "saves"} <= document.keys()
+    assert {"clientGapSeconds", "shortestSessionTimeoutSeconds", "saves"} <= document.keys()
 
 
 def test_failed_reads_are_shown_as_unknown_instead_of_empty():

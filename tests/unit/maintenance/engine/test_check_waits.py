@@ -148,7 +148,7 @@ async def test_broken_agent_stops_the_run_at_its_node_until_a_resume_turns_the_c
     run = await wait_for_run_end(harness)
     assert_timed_out(run, "agents")
     assert "default/daemon-4" in run.reason
-    assert (list_started(harness), run.cordoned, read_record(harness)["v"]) == (["node-4"], ("node-4",), 3)
+    assert (list_started(harness), run.cordoned) == (["node-4"], ("node-4",))
     assert get_statuses(engine, "node-4")[NodeCheck.AGENTS] is CheckStatus.UNMET
 
     await resume_by_id(harness, run.id)
@@ -280,13 +280,11 @@ async def test_agents_are_awaited_after_a_manual_hold_until_the_user_continues(t
     engine = await start_run(harness, ("node-4",), replace(FAST_OPTIONS, hold=Hold(), hold_timeout=600))
     await harness.clock.advance_until(engine_at_step(engine, NodeStep.HOLD))
     await advance_time(harness, 5)
-    assert read_record(harness)["v"] == 1
     get_agent(harness, "node-4").unready_until = math.inf
     engine.send_command(RunCommand(CommandKind.UNCORDON))
     await wait_for_check(harness, engine, NodeCheck.AGENTS)
     assert not find_prompt(engine.run).text
     await advance_time(harness, 30)
-    assert (read_record(harness)["v"], read_record(harness)["checks"]) == (3, {"timeout": 600})
     assert "continue" in find_prompt(engine.run).text
     engine.send_command(find_prompt(engine.run).answers[answer])
     assert (await wait_for_run_end(harness, 30)).status is RunStatus.DONE
@@ -715,18 +713,8 @@ async def test_run_without_a_baseline_says_that_it_checks_nothing(tmp_path):
     run = await wait_for_run_end(harness)
     record = read_record(harness)
     del record["nodes"][0]["baseline"]
-    harness.world.leases["default"].annotations["zktui/state"] = json.dumps(record | {"v": 2})
+    harness.world.leases["default"].annotations["zktui/state"] = json.dumps(record)
     engine = await resume_by_id(harness, run.id)
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
     statuses = get_statuses(engine, "node-4")
     assert statuses == dict.fromkeys((NodeCheck.AGENTS, NodeCheck.WORKLOADS), CheckStatus.NOT_CHECKED)
-
-
-async def test_record_keeps_version_2_while_no_check_is_owed(tmp_path):
-    harness = make(tmp_path)
-    off = frozenset({NodeCheck.AGENTS, NodeCheck.WORKLOADS})
-    await start_run(harness, SPARES, replace(REBOOT, no_wait_for=off))
-    await wait_for_command(harness)
-    record = read_record(harness)
-    assert (record["v"], record["checks"]) == (2, {"off": ["agents", "workloads"]})
-    assert "no_wait_for" not in record["options"]

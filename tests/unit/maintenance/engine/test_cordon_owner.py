@@ -28,6 +28,7 @@ from zktui.maintenance.state.node_annotations import (
     build_uncordon_annotations,
     get_cordon_run_id,
 )
+from zktui.maintenance.state.run_state import UserRequests
 
 RUN_KEY = "zktui/run"
 TWO_NODES = ("node-4", "node-2")
@@ -71,7 +72,7 @@ def test_abort_reports_remaining_autoscaler_annotations() -> None:
 
 
 @pytest.mark.parametrize("is_reply_lost", [False, True])
-def test_early_cordon_of_an_earlier_release_is_lifted_until_its_turn(is_reply_lost) -> None:
+def test_queued_cordon_is_lifted_until_its_turn(is_reply_lost) -> None:
     scenario = make_scenario(TWO_NODES)
     world = scenario.world
     later = world.to_api_node(world.nodes["node-2"])
@@ -79,6 +80,7 @@ def test_early_cordon_of_an_earlier_release_is_lifted_until_its_turn(is_reply_lo
     scenario.first_engine.apply_change(early_cordon)
     first, second = scenario.state.run.nodes
     scenario.state = scenario.state.with_nodes((first, replace(second, cordoned_by_us=True)))
+    scenario.state = replace(scenario.state, requests=UserRequests(extra_uncordons=("node-2",)))
     lose_cordon_reply(scenario, lambda _: is_reply_lost, lambda apply: apply())
 
     scenario.run()
@@ -86,7 +88,7 @@ def test_early_cordon_of_an_earlier_release_is_lifted_until_its_turn(is_reply_lo
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
     changes = [f"{e.kind} {e.data['node']}" for e in scenario.first_engine.journal if "unschedulable" in e.data]
     assert changes == ["uncordon node-2", "cordon node-4", "uncordon node-4", "cordon node-2", "uncordon node-2"]
-    assert not scenario.find_events("note", "early-cordon-removed")
+    assert not scenario.find_events("note", "other-cordon-removed")
 
 
 @pytest.mark.parametrize("name", ["node-2", "node-4"])

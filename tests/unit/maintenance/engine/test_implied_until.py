@@ -44,7 +44,7 @@ async def test_node_stays_cordoned_until_its_delayed_reboot(tmp_path):
 
     harness.service.start(plan)
     await advance_time(harness, 90)
-    assert is_cordoned(harness, "node-4") and read_record(harness)["work"]["until"] == "rebooted"
+    assert is_cordoned(harness, "node-4") and read_record(harness)["options"]["until"] == "rebooted"
     harness.world.boot_node("node-4")
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 

@@ -1,7 +1,5 @@
 """Whole runs in which a member is evicted without room, so that an autoscaler adds a node for it."""
 
-import json
-
 import pytest
 from msgspec.structs import replace
 
@@ -12,13 +10,11 @@ from tests.unit.maintenance.engine.work_helpers import (
     advance_time,
     list_started,
     make_work_harness,
-    read_record,
     resume_by_id,
 )
 from tests.unit.maintenance.resume.interrupted_runs import kill_run
 from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.kube.objects import Taint
-from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.state.lease import RENEW_INTERVAL
 
@@ -66,7 +62,6 @@ async def test_command_waits_for_the_member_while_its_old_node_is_kept(tmp_path)
 
     await advance_time(harness, 300)
     assert not list_started(harness)
-    assert read_record(harness)["v"] == 4
 
     harness.world.join_node("node-9")
     await harness.clock.advance_until(lambda: bool(list_started(harness)))
@@ -138,21 +133,12 @@ async def test_timeout_of_the_second_member_gives_the_node_back(tmp_path):
     assert len(list_member_evictions(harness)) == 1
 
 
-@pytest.mark.parametrize(("is_from_0_6", "evictions"), [(True, 0), (False, 1)])
-async def test_two_waiting_of_an_earlier_release_only_waits_for_room(tmp_path, is_from_0_6, evictions):
+async def test_two_waiting_still_applies_after_a_resume(tmp_path):
     harness = make_shared_node_harness(tmp_path)
     harness.world.crash(harness.world.find_pod("zk-2"), 20)  # so that the first process evicts nothing
     engine = await start_run(harness, ("node-1",), replace(TWO_WAITING, exec=None, timeout=5))
     assert (await wait_for_run_end(harness)).status is RunStatus.FAILED
 
-    record = read_record(harness)
-    assert record["evictsUnbound"]
-    if is_from_0_6:
-        del record["evictsUnbound"]
-    lease = harness.world.leases["default"]
-    annotations = {**lease.annotations, STATE_ANNOTATION: json.dumps(record)}
-    harness.world.leases["default"] = replace(lease, annotations=annotations)
-
     await resume_by_id(harness, engine.run.id, timeout=120)
     await wait_for_run_end(harness)
-    assert len(list_member_evictions(harness)) == evictions
+    assert len(list_member_evictions(harness)) == 1

@@ -268,7 +268,7 @@ def test_cordon_without_a_reply_is_resolved_by_reading(case, has_lease, outcome,
 
 
 # A run of node-1 and node-2, whose user has asked for one more node to be uncordoned.
-CORDONING = THREE.at(NodeStep.CORDON).at(name="node-2").request_state(extra_uncordon="node-4")
+CORDONING = THREE.at(NodeStep.CORDON).at(name="node-2").request_state(extra_uncordons=("node-2",))
 UNCORDONING = CORDONING.own_cordon(NodeStep.UNCORDON).at(name="node-2", cordoned_by_us=True)
 DONE, LOST, CONFLICT = Success(None, NOW), NoResponse("timed out", NOW), Rejection(409, "", "modified", NOW)
 FORBIDDEN, SERVER_ERROR = Rejection(403, "", "", NOW), Rejection(500, "", "", NOW)
@@ -285,7 +285,7 @@ def is_in_doubt(ctx, node):
 def reads_requested_node(ctx):
     """Return whether the next read includes the node that the user asked to uncordon."""
     _, effects = state_machine.step(ctx.state, TimerInput(), ctx.now)
-    return any(isinstance(effect, ReadSnapshot) and "node-4" in effect.scope.nodes for effect in effects)
+    return any(isinstance(effect, ReadSnapshot) and "node-2" in effect.scope.nodes for effect in effects)
 
 
 @for_each(
@@ -320,15 +320,20 @@ def test_reply_to_a_cordon(node, reply, attempt, outcome, is_own, in_doubt):
         "success on another node ends the user's request": row(
             node=NODE_2, reply=DONE, own_cordons=["node-1"], still_requested=False
         ),
-        "conflict on another node ends the user's request": row(node=NODE_2, reply=CONFLICT, still_requested=False),
+        "conflict on another node is retried": row(node=NODE_2, reply=CONFLICT),
+        "conflict ends the confirmation for a foreign cordon": row(
+            node=NODE_2, reply=CONFLICT, confirmed=frozenset({"node-2"}), still_requested=False
+        ),
     },
     node=NODE_1,
     outcome="uncordon",
     own_cordons=["node-1", "node-2"],
+    confirmed=frozenset(),
     still_requested=True,
 )
-def test_reply_to_an_uncordon(node, reply, outcome, own_cordons, still_requested):
-    ctx = UNCORDONING.apply(node_steps.on_cordon_reply, CordonNode(node, False), reply)
+def test_reply_to_an_uncordon(node, reply, outcome, own_cordons, confirmed, still_requested):
+    case = UNCORDONING.request_state(confirmed_uncordons=confirmed)
+    ctx = case.apply(node_steps.on_cordon_reply, CordonNode(node, False), reply)
     assert (summarize(ctx), list(ctx.run.cordoned)) == (outcome, own_cordons)
     assert ctx.run.nodes[0].uncordoned is (outcome == "verified")
     assert reads_requested_node(ctx) is still_requested

@@ -46,7 +46,7 @@ async def test_each_node_is_rebooted_once_while_empty_and_cordoned(tmp_path, cod
 
     def check_start(name):
         record = read_record(harness)
-        assert (record["v"], record["doing"]) == (3, ["exec", name])
+        assert record["doing"] == ["exec", name]
         assert record["nodes"][record["at"]]["work"]["bootId"] == "boot-1"
         assert harness.service.engine.journal.events[-1].kind == "exec"
         assert is_cordoned(harness, name) and world.has_quorum()
@@ -66,7 +66,6 @@ async def test_each_node_is_rebooted_once_while_empty_and_cordoned(tmp_path, cod
     assert {node.health.after.kernel_version for node in run.nodes} == {"6.1.0-2"}
     assert "hunter2" in engine.exec_output.lines[0]
     assert "hunter2" not in json.dumps([to_json(event) for event in engine.journal.events]) + repr(run)
-    assert read_record(harness)["v"] == 1
     assert not list(tmp_path.glob("runs/*.command"))
 
 
@@ -142,7 +141,6 @@ async def test_hold_leave_runs_both_and_keeps_the_cordon(tmp_path):
     await start_run(harness, ("node-2",), replace(REBOOT, hold=Hold(HoldKind.LEAVE)))
     run = await wait_for_run_end(harness)
     assert (run.status, run.cordoned, run.nodes[0].health.has_rebooted) == (RunStatus.DONE, ("node-2",), True)
-    assert read_record(harness)["v"] == 1
 
 
 @pytest.mark.parametrize("command", [CommandKind.UNCORDON, CommandKind.SKIP])
@@ -251,7 +249,7 @@ async def test_failed_command_waits_for_a_choice_even_if_the_node_reboots(tmp_pa
     assert engine.run.node.work.problem and engine.run.node.work.choices == ALL_CHOICES
     choose(engine, WorkChoice.STOP)
     run = await wait_for_run_end(harness)
-    assert (get_exit_code(run), run.cordoned, read_record(harness)["v"]) == (1, ("node-4",), 3)
+    assert (get_exit_code(run), run.cordoned) == (1, ("node-4",))
 
 
 @pytest.mark.parametrize("code", [1, 255])

@@ -1,4 +1,4 @@
-"""When a run lifts an early cordon, pauses, goes on without a new snapshot, and bypasses the cache, as tables."""
+"""When a run lifts another node's cordon, pauses, goes on without a new snapshot, and bypasses the cache, as tables."""
 
 from msgspec.structs import replace
 
@@ -57,23 +57,29 @@ from zktui.maintenance.state.waits import Awaited
 NEXT = THREE.at(NodeStep.ACQUIRE)
 """node-1 is about to be cordoned. Until then, its step is "claim"."""
 WEB = make_other_pod("web-1", namespace="web")
-AHEAD = NEXT.at(name="node-3", cordoned_by_us=True).cordoned_by(RUN_ID, "node-3").given(keep_node=False)
+QUEUED = NEXT.request_state(extra_uncordons=("node-3",))
+AHEAD = QUEUED.at(name="node-3", cordoned_by_us=True).cordoned_by(RUN_ID, "node-3").given(keep_node=False)
 
 
 @for_each(
     {
-        "own early cordon is lifted first": (AHEAD, "uncordon node-3"),
+        "own cordon is lifted first": (AHEAD, "uncordon node-3"),
         "it is lifted during a hold too": (AHEAD.own_cordon(NodeStep.HOLD), "uncordon node-3"),
         "later node is never cordoned": (NEXT.at(name="node-3"), "cordon node-1"),
-        "someone else's cordon stays": (AHEAD.cordoned_by("", "node-3"), "claim"),
-        "replaced node is left alone": (AHEAD.node("node-3", uid="new"), "claim"),
-        "node that has been worked on stays cordoned": (AHEAD.at(name="node-3", work=NodeWork()), "cordon node-1"),
+        "someone else's cordon stays": (AHEAD.cordoned_by("", "node-3"), "cordon node-1"),
+        "replaced node is left alone": (AHEAD.node("node-3", uid="new"), "cordon node-1"),
+        "node that was not queued stays cordoned": (AHEAD.request_state(extra_uncordons=()), "cordon node-1"),
+        "next queued node is waited for": (AHEAD.request_state(extra_uncordons=("node-2", "node-3")), "claim"),
+        "node whose turn has come keeps its cordon": (
+            AHEAD.own_cordon(NodeStep.HOLD).given(keep_node=False).request_state(extra_uncordons=("node-1",)),
+            "hold",
+        ),
         "unreadable node does not hold up the run": (AHEAD.read("target_nodes", FAILED, "node-3"), "cordon node-1"),
         "uncordon waits for the retry delay": (AHEAD.cordon_state(retry_at=NOW + 1), "claim"),
         "uncordon waits until the Lease announces it": (AHEAD.unannounced, "claim"),
     }
 )
-def test_early_cordon_of_an_earlier_release(case, expected):
+def test_queued_uncordon_of_a_later_node(case, expected):
     assert summarize(case.apply(state_machine._advance, has_leases=True)) == expected
 
 
@@ -379,11 +385,11 @@ def announcing(case, *intent):
 CORDON = announcing(NEXT.track("zk-0"), "cordon", "node-1")
 UNCORDON = announcing(HELD.at(NodeStep.UNCORDON, durations=((NodeStep.HOLD, 0.0),)), "uncordon", "node-1")
 OTHER_UNCORDON = announcing(
-    DRAINING.cordoned_by(RUN_ID, "node-4").at(name="node-4").request_state(extra_uncordon="node-4"),
+    DRAINING.cordoned_by(RUN_ID, "node-4").at(name="node-4").request_state(extra_uncordons=("node-4",)),
     "uncordon",
     "node-4",
 )
-CONFIRMED_UNCORDON = OTHER_UNCORDON.request_state(extra_uncordon_confirmed=True)
+CONFIRMED_UNCORDON = OTHER_UNCORDON.request_state(confirmed_uncordons=frozenset({"node-4"}))
 NEEDLESS_UNCORDON = OTHER_UNCORDON.node("node-4", unschedulable=False)
 RENEWED, NO_REPLY = Success(LEASE, NOW), NoResponse("timed out", NOW)
 QUORUM = {THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "zk-1", (NOW, NOW))}

@@ -25,6 +25,7 @@ def make_quorum_event(
     data |= {
         "leader": leader,
         "epoch": epoch,
+        "enough": serving >= 2,
         "reading": [*polled],
         "before": [*previous_poll] if previous_poll else None,
     }

@@ -23,6 +23,7 @@ from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import RunReport, build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, describe_outages
+from zktui.maintenance.state.migrate import upgrade_journal
 from zktui.tui.reports.screen import build_run_row
 
 HEALTHY_EVENT = make_quorum_event(1, 3, "zk-0", (0.0, 0.1), None)
@@ -157,9 +158,8 @@ def test_unknown_time_inside_outage_is_excluded_from_lower_bound() -> None:
 
 
 def test_old_journal_counts_to_last_lease_renewal() -> None:
-    report = build_report(
-        [HEALTHY_EVENT, QUORUM_LOST_EVENT, make_event(3, "renew", offset=25.1), make_event(4, "renew", offset=45.1)]
-    )
+    renewals = (make_event(3, "renew", offset=25.1), make_event(4, "renew", offset=45.1))
+    report = build_report(upgrade_journal([HEALTHY_EVENT, QUORUM_LOST_EVENT, *renewals]))
     assert encode_report(report)["belowMajority"] == {"atLeast": 38.0, "atMost": None}
 
 

@@ -13,6 +13,7 @@ from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATIO
 from zktui.maintenance.state.journal import get_journal_path
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
 from zktui.maintenance.state.lease_record import decode_record
+from zktui.maintenance.state.migrate import RECORD_VERSION
 
 PROD = ClusterContext("prod", "", "https://prod.example", "", "default")
 NODES = THREE.cordoned_by(RUN_ID).nodes
@@ -26,7 +27,7 @@ def node(number, step="pending", **fields):
 def record(*nodes, namespaces=("default",), **fields):
     """Return the record of run-1, which by default drains node-1 and has yet to start node-2."""
     return {
-        "v": 1,
+        "v": RECORD_VERSION,
         "run": RUN_ID,
         "who": HOLDER,
         "started": STARTED,

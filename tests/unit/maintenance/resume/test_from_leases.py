@@ -272,7 +272,7 @@ async def test_state_of_newer_version_is_left_untouched(tmp_path: Path) -> None:
     harness = make_resume_harness(tmp_path)
     await start_and_kill_run(harness)
     record = json.loads(harness.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
-    overwrite_lease_state(harness, json.dumps({**record, "v": 5}))
+    overwrite_lease_state(harness, json.dumps({**record, "v": record["v"] + 1}))
     before = harness.world.leases[NAMESPACE]
     for service in (make_service(harness, tmp_path), make_remote_service(harness)):
         unfinished = await observe_run(harness, service, 41.0)

@@ -77,7 +77,7 @@ class Cluster:
 
 def with_command(status):
     held = node(1, "hold", work={"status": status, "attempts": 1})
-    return record(held, node(2), work={"exec": True, "until": None, "timeout": 0})
+    return record(held, node(2), options={"exec": True})
 
 
 def leased(stored=RUNNING, nodes=NODES, lease=LEASE, **fields):

@@ -24,7 +24,7 @@ from tests.unit.maintenance.resume.restore_cases import (
     WEB,
     make_record,
 )
-from zktui.maintenance.engine import cordon_owner, give_back, node_steps
+from zktui.maintenance.engine import cordon_owner, extra_uncordons, give_back, node_steps
 from zktui.maintenance.engine.observe import observe
 from zktui.maintenance.model.plan import Finding, FindingLevel, NodePlan
 from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep
@@ -130,15 +130,15 @@ def test_cordon_that_loses_its_manager_stays_own_only_if_the_resume_saw_it():
     assert not after(resume(DRAINING.read("nodes", FAILED)), OWNER_FORGOTTEN).apply(observe).node.cordoned_by_us
 
 
-def test_early_cordon_is_lifted():
+def test_queued_uncordon_survives_the_resume():
     case = THREE.at(name="node-2", cordoned_by_us=True).cordoned_by(RUN_ID, "node-2")
-    resumed = after(resume(case), case).state(leases=case.context.state.leases)
-    assert summarize(resumed.apply(cordon_owner.lift_early_cordon)) == "uncordon node-2"
+    resumed = after(resume(case, uncordoning=("node-2",)), case).state(leases=case.context.state.leases)
+    assert summarize(resumed.apply(extra_uncordons.advance, has_leases=True)) == "uncordon node-2"
 
 
 def test_early_cordon_is_still_watched():
     ctx = resume(THREE.at(name="node-2", cordoned_by_us=True).cordoned_by(RUN_ID, "node-2"))
-    assert list_events(after(ctx, THREE).apply(cordon_owner.track_other_cordons)) == ["early-cordon-removed"]
+    assert list_events(after(ctx, THREE).apply(cordon_owner.track_other_cordons)) == ["other-cordon-removed"]
 
 
 @for_each(

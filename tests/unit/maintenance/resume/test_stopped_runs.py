@@ -77,7 +77,7 @@ async def list_repeat_warnings(harness, nodes, options=REBOOT):
 @pytest.mark.parametrize("source", ["lease", "deleted lease", "reused lease", "old journal"])
 async def test_stopped_run_continues_with_its_remaining_nodes(harness, source):
     stopped = await stop_between_nodes(harness)
-    assert list_advice(stopped) == [f"zktui resume {stopped.id}"] and read_record(harness)["v"] == 1
+    assert list_advice(stopped) == [f"zktui resume {stopped.id}"]
     if source == "deleted lease":
         harness.world.leases.clear()
     for _ in range({"reused lease": 1, "old journal": MAX_LOCAL_RUNS}.get(source, 0)):

@@ -36,7 +36,7 @@ class AdviceSchedule:
         self.harness = make_work_harness(state_dir, spare_nodes=self.rng.choice((1, 2, 3)), ordered=False)
         self.world, self.clock, self.launcher = self.harness.world, self.harness.clock, self.harness.launcher
         self.world.heartbeat_interval, self.harness.cluster.watch_lag = 2.0, self.rng.choice((0.0, 2.0))
-        self.options = replace(OPTIONS, cordon_ahead=self.rng.random() < 0.5)
+        self.options = OPTIONS
         self.nodes = tuple(self.rng.sample(sorted(self.world.nodes), 3))
         self.is_calm = False
         self.rebooted, self.finished_by_others = set(), set()

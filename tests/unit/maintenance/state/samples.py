@@ -58,7 +58,7 @@ def make_state(options: Options = NON_DEFAULT_OPTIONS) -> MachineState:
         drain=DrainState(
             evicted=frozenset({"u0", "u1", "of-a-node-long-over"}), overrides=frozenset({("u1", GateName.BUDGET)})
         ),
-        requests=UserRequests(skipping="node-1"),
+        requests=UserRequests(skipping="node-1", extra_uncordons=("node-1", "foreign")),
     )
 
 

@@ -26,7 +26,6 @@ def make_random_options(rng: random.Random) -> Options:
         spare=rng.choice([None, 0, 2]),
         dwell=rng.choice([None, 2.5]),
         hold=rng.choice([Hold(), Hold(HoldKind.LEAVE), Hold(HoldKind.SECONDS, 600.0)]),
-        cordon_ahead=rng.random() < 0.5,
         keep_node=rng.choice([None, True, False]),
         probe=rng.random() < 0.5,
         probe_writes=rng.random() < 0.5,

@@ -21,6 +21,7 @@ from zktui.maintenance.state.lease_record import (
     encode_record,
     find_plan_size_error,
 )
+from zktui.maintenance.state.migrate import RECORD_VERSION
 from zktui.maintenance.state.run_state import MachineState
 
 
@@ -41,12 +42,13 @@ def test_record_round_trips() -> None:
     assert record.evicted == {"u0", "u1"}, "UIDs that are no longer needed are dropped"
     assert record.overrides == {("u1", GateName.BUDGET)}
     assert (record.intent, record.skipping, record.note, record.part) == (("evict", "u1"), "node-1", "neuer Kernel", 3)
+    assert record.uncordoning == ("node-1",), "a confirmation for a foreign cordon does not outlive the process"
     assert record.started == 1_800_000_000.0
 
 
 def test_every_option_round_trips() -> None:
     """This also covers future fields of `Options`. A run must resume with the options that it started with."""
-    work = Options(exec=ExecCommand(), until=Until.REPLACED, hold_timeout=2.5)
+    work = Options(exec=ExecCommand(), until=Until.EXITED, hold_timeout=2.5)
     assert decode_record(encode_record(make_state(work))).options == work
     for keep_node in (True, False):
         assert decode_record(encode_record(make_state(Options(keep_node=keep_node)))).options.keep_node is keep_node
@@ -59,29 +61,20 @@ def test_every_option_round_trips() -> None:
         assert decode_record(encode_record(make_state(changed))).options == changed, field.name
 
 
-def test_until_exited_is_stored_as_a_command_without_until_for_earlier_releases() -> None:
-    options = Options(exec=ExecCommand(), until=Until.EXITED)
-    text = encode_record(make_state(options))
-    assert json.loads(text)["work"] == {"exec": True, "until": None, "timeout": 1800}
-    assert decode_record(text).options == options
-
-
 def test_record_of_newer_version_is_rejected() -> None:
     document = json.loads(encode_record(make_state()))
     with pytest.raises(NewerRecordError):
-        decode_record(json.dumps({**document, "v": 5, "nodes": "another shape"}))
+        decode_record(json.dumps({**document, "v": document["v"] + 1, "nodes": "another shape"}))
 
 
 @pytest.mark.parametrize(
     "change",
     [
-        {"work": {"exec": "rm -rf /", "until": None, "timeout": 1}},
-        {"work": {"exec": True, "until": None, "timeout": 1, "command": "rm -rf /"}},
-        {"work": {"exec": True, "until": "melted", "timeout": 1}},
+        {"v": 2, "work": {"exec": "rm -rf /", "until": None, "timeout": 1}},
         {"options": {"exec": "rm -rf /"}},
-        {"options": {"exec": ["rm -rf /"]}},
-        {"v": 2},
-        {"checks": {"timeout": -1}},
+        {"options": {"exec": {"template": "rm -rf /"}}},
+        {"options": {"until": "melted"}},
+        {"options": {"hold_timeout": -1}},
         {"checks": {"pools": {"deleted": {"": "many"}}}},
     ],
 )
@@ -93,13 +86,14 @@ def test_record_never_supplies_a_command(change) -> None:
 def test_record_with_unknown_option_is_rejected() -> None:
     document = json.loads(encode_record(make_state()))
     document["options"]["faster"] = True
-    with pytest.raises(LeaseRecordError, match="'faster'"):
+    with pytest.raises(LeaseRecordError, match="`faster`"):
         decode_record(json.dumps(document))
 
 
-def test_corrupted_record_raises_or_decodes_consistently() -> None:
+@pytest.mark.parametrize("version", [4, RECORD_VERSION])
+def test_corrupted_record_raises_or_decodes_consistently(version) -> None:
     """A record that is truncated, or has a character or value replaced, raises `LeaseRecordError` or is consistent."""
-    text, rng = encode_record(make_state()), random.Random(5)
+    text, rng = json.dumps(json.loads(encode_record(make_state())) | {"v": version}), random.Random(5)
     corrupted = [text[:length] for length in range(len(text))]
     for _ in range(600):
         index = rng.randrange(len(text))
@@ -192,7 +186,7 @@ def test_closing_run_is_recorded_with_final_status() -> None:
     ("change", "path"),
     [
         ({"doing": None}, "$.doing"),
-        ({"work": None}, "$.work"),
+        ({"checks": None}, "$.checks"),
         ({"nodes": [{"node": "a", "uid": "b", "step": "hold", "cordoned": "yes"}]}, "$.nodes[0].cordoned"),
         ({"nodes": [{"node": "a", "uid": "b", "step": "\x1b[2J\n"}]}, "$.nodes[0].step"),
     ],

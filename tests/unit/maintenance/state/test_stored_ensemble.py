@@ -36,18 +36,6 @@ def test_deployments_are_restored_without_pods() -> None:
     assert [str(group.statefulset.selector) for group in restored.parts] == ["app=zk"] * 3
 
 
-def test_stored_node_labels_are_not_selected() -> None:
-    (zoo,) = merge_owner_groups(make_owner_groups(ZOO_PODS, ZOO_CONFIG, ZOO_CONFIG, ZOO_CONFIG))
-    stored = json.loads(json.dumps(owner_groups_to_json(zoo.ensemble)))
-    for number, group in enumerate(stored):
-        group["labels"] |= {"topology.kubernetes.io/zone": f"zone-{number}", "topology.kubernetes.io/region": "west"}
-
-    restored = ensemble_from_json(zoo.ensemble.key, stored, {})
-
-    assert restored is not None
-    assert {str(group.statefulset.selector) for group in (restored, *restored.parts)} == {"app=zk"}
-
-
 def test_statefulsets_are_restored_from_current_state() -> None:
     first, second = detect_ensembles([make_statefulset("zk-a"), make_statefulset("zk-b")])
     (combined,) = (

@@ -28,7 +28,7 @@ from zktui.util.text import to_sentence
 
 DETAILS_KEY = "v"
 OPTIONS_KEY = "o"
-_DESCRIBED_OPTIONS = ("hold", "acknowledged", "exec", "until", "hold_timeout", "no_wait_for")
+_DESCRIBED_OPTIONS = ("hold", "acknowledged", "exec", "until", "hold_timeout", "no_wait_for", "yes")
 """The options that are described in words or beside their findings, rather than as flags."""
 
 
