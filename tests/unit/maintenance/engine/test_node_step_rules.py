@@ -24,6 +24,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode, VoterView
 from zktui.maintenance.engine import cordon_owner, node_steps, pause, state_machine
 from zktui.maintenance.model.node_checks import Baseline, Workload
+from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.run import (
     NodeStep,
     PodStep,
@@ -204,6 +205,18 @@ def test_current_node_gives_way(case, to):
     assert [node.name for node in ctx.run.nodes] == [to, "node-1"]
     assert [(node.step, node.pods) for node in ctx.run.nodes] == [(NodeStep.PENDING, ())] * 2
     assert "reordered" in list_events(ctx)
+
+
+@for_each(
+    {
+        "without the run's cordon": (LEADER_FIRST, ()),
+        "with the run's cordon": (LEADER_FIRST.at(cordoned_by_us=True), ("node-1",)),
+        "after its work has begun": (LEADER_FIRST.at(cordoned_by_us=True, work=NodeWork()), ()),
+    }
+)
+def test_node_that_gives_way_is_uncordoned_until_its_turn(case, expected):
+    ctx = advance(case.at(NodeStep.ACQUIRE))
+    assert (ctx.node.name, ctx.state.requests.extra_uncordons) == ("node-3", expected)
 
 
 @for_each(

@@ -8,8 +8,10 @@ from pathlib import Path
 import pytest
 
 from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.maintenance.report.archive import salvage_events
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.state.journal import FileJournal, JournalError, has_live_writer, read_journal
+from zktui.maintenance.state.migrate import JOURNAL_VERSION
 
 
 def test_lines_are_synced_before_append_returns(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -46,6 +48,18 @@ def test_corrupted_journal_is_rejected(tmp_path: Path, line: bytes) -> None:
         read_journal(path)
     with pytest.raises(JournalError, match="another run"):
         FileJournal(path)
+
+
+def test_journal_of_a_newer_format_is_refused(tmp_path: Path) -> None:
+    journal = FileJournal(tmp_path / "a.jsonl")
+    first = journal.append(JournalEvent(0, 1, "plan", "one"))
+    assert read_journal(journal.path) == (first,) and first.version == JOURNAL_VERSION
+
+    journal.path.write_text(f'{{"v": {JOURNAL_VERSION + 1}, "another": "shape"}}\n')
+    with pytest.raises(JournalError, match="newer zktui"):
+        read_journal(journal.path)
+    events, problem = salvage_events(journal.path)
+    assert not events and "newer zktui" in problem
 
 
 def test_journal_rejects_appends_after_failed_write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
