@@ -94,6 +94,7 @@ GROUPS: dict[str, dict[str, str]] = {
     },
     "steps": {
         "maintenance/engine/cordon_owner.py": WHOLE_MODULE,
+        "maintenance/engine/extra_uncordons.py": WHOLE_MODULE,
         "maintenance/engine/down_members.py": WHOLE_MODULE,
         "maintenance/engine/evict.py": WHOLE_MODULE,
         "maintenance/engine/exec_steps.py": WHOLE_MODULE,

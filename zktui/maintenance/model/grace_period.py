@@ -40,7 +40,7 @@ def refuse_zero_grace(member: PodDrainVerdict, options: Options) -> PodDrainVerd
         FindingLevel.STOP,
         ZERO_GRACE_MESSAGE,
         "omit --grace-period, or set it to 1 or more",
-        code="no-grace",
+        code="zero-grace-period",
         remedy_kind=RemedyKind.OPTION,
     )
     return replace(member, action=DrainAction.REFUSE, findings=(stop, *member.findings))

@@ -356,7 +356,7 @@ class _NodePlanBuilder:
         later_nodes = summarize_names(move.risky_nodes, limit=2)
         if placement.caveat:
             text = f"{pod} may stay Pending until {name} is uncordoned: {placement.caveat}"
-            yield Finding(FindingLevel.WARN, text, "check that you can list CSINodes", code="landing-unsure")
+            yield Finding(FindingLevel.WARN, text, "check that you can list CSINodes", code="placement-unknown")
         if move.risky_nodes and len(move.risky_nodes) == len(placement.nodes):
             text = f"{pod} will be evicted again. It fits only on nodes that are drained later: {later_nodes}"
             yield Finding(FindingLevel.WARN, text, "" if loses_data else _ADD_NODE_REMEDY, code="moves-twice")

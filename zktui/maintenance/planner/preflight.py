@@ -88,7 +88,7 @@ def _check_disruptions(
     """The termination taints of the run's own `nodes` are left to `check_termination`."""
     for reason in find_foreign_disruptions(snapshot, ensemble, evicted=frozenset(), waived=nodes):
         yield Finding(
-            FindingLevel.WARN, f"{name}: {reason.text}", "wait for the other disruption to end", code="stranger"
+            FindingLevel.WARN, f"{name}: {reason.text}", "wait for the other disruption to end", code="foreign-disruption"
         )
 
     hosts = (pod.node for pod in snapshot.get_member_pods(ensemble))
@@ -114,7 +114,7 @@ def check_lease(snapshot: ClusterSnapshot, namespace: str) -> Iterator[Finding]:
         return
     if lease.value is not None and lease.value.holder:
         text = f"{lease.value.holder} holds Lease {namespace}/{lease.value.name}"
-        yield Finding(FindingLevel.WARN, f"This run would wait for another operation: {text}", code="lease")
+        yield Finding(FindingLevel.WARN, f"This run would wait for another operation: {text}", code="lease-held")
     elif lease.denied:
         remedy = "ask for permission to get leases.coordination.k8s.io"
         yield Finding(FindingLevel.STOP, lease.reason, remedy, code="permission", remedy_kind=RemedyKind.PERMISSION)
@@ -126,7 +126,7 @@ def check_autoscalers(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) 
     candidates = [reason.subject for reason in find_disruption_notices(snapshot, hosts) if reason.code == "candidate"]
     if candidates:
         text = f"The cluster autoscaler may delete {summarize_names(candidates)}"
-        yield Finding(FindingLevel.INFO, text, code="candidate")
+        yield Finding(FindingLevel.INFO, text, code="scale-down-candidate")
 
 
 def _get_evaluation_time(snapshot: ClusterSnapshot) -> float:
@@ -177,7 +177,7 @@ def _check_quorum(snapshot: ClusterSnapshot, ensemble: Ensemble, options: Option
     if differing := describe_voter_conflicts(members, config):
         text = f"The members of {name} have different voter lists: {'; '.join(differing)}"
         remedy = "check the configuration; each member reloads it when it restarts"
-        yield Finding(FindingLevel.WARN, text, remedy, code="counts-differ")
+        yield Finding(FindingLevel.WARN, text, remedy, code="voter-lists-differ")
 
     if quorum.voters in (1, 2) and quorum.weighted is None:
         text = f"{name} has only {format_count(quorum.voters, 'voter')}. Each eviction causes an outage of 5s to 40s"
@@ -264,7 +264,7 @@ def check_member(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member, 
         group_pods = [other for other in snapshot.get_member_pods(ensemble) if group.owns(other)]
         missing = unready_ordinals_reason(owner, group_pods, pod)
         if missing:
-            yield Finding(FindingLevel.WARN, missing, "wait for the lower ordinals to become Ready", code="ordered")
+            yield Finding(FindingLevel.WARN, missing, "wait for the lower ordinals to become Ready", code="lower-ordinal-not-ready")
         revision = get_next_revision(owner, pod)
         if pod.revision and revision and pod.revision != revision:
             text = f"Evicting {pod.name} also upgrades it: revision {pod.revision} → {revision}"

@@ -242,7 +242,7 @@ def _warn_about_override(pod: Pod, verdict: PodDrainVerdict) -> PodDrainVerdict:
     else:
         return verdict
     text = f"{_format_pod(pod)} looks like a {product} server, but is evicted without quorum checks: {override.source}"
-    return replace(verdict, findings=(Finding(FindingLevel.WARN, text, code="said-none"), *verdict.findings))
+    return replace(verdict, findings=(Finding(FindingLevel.WARN, text, code="marked-not-zookeeper"), *verdict.findings))
 
 
 def _add_budget_finding(

@@ -53,9 +53,9 @@ _REPORTED_BY_GATES = frozenset(
         "already-down",
         "budget-closed",
         "budgets-unknown",
-        "lease",
-        "ordered",
-        "stranger",
+        "lease-held",
+        "lower-ordinal-not-ready",
+        "foreign-disruption",
     }
 )
 """The findings of a maintenance's review that only announce what a gate will do."""

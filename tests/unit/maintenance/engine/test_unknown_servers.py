@@ -79,7 +79,7 @@ async def test_pod_annotated_as_not_zookeeper_only_warns(tmp_path: Path) -> None
     workload.pods = {uid: replace(pod, override=override) for uid, pod in workload.pods.items()}
     plan = await harness.run_until_complete(harness.service.review(("node-4",), FORCE_OPTIONS))
     assert not [stop for stop in plan.stops if stop.code.startswith("unknown-zookeeper")]
-    warnings = [finding.text for finding in plan.list_findings() if finding.code == "said-none"]
+    warnings = [finding.text for finding in plan.list_findings() if finding.code == "marked-not-zookeeper"]
     assert len(warnings) == 2 and all("zktui/zookeeper=false" in text for text in warnings)
 
 

@@ -26,7 +26,7 @@ def make_grace_options(seconds: int | None) -> Options:
 def test_zero_grace_period_blocks_plan_for_member_node() -> None:
     plan = make_drain_plan(make_world(), ("node-1",), make_grace_options(0))
     (stop,) = plan.stops
-    assert stop.code == "no-grace" and not plan.can_start
+    assert stop.code == "zero-grace-period" and not plan.can_start
     assert "myid" in stop.text
 
 

@@ -75,7 +75,7 @@ def test_placement_warns_when_attach_limits_are_unreadable() -> None:
     plan = make_drain_plan(cluster, ("node-1",), edit=edit)
     member = plan.nodes[0].members[0]
     assert plan.can_start and member.placement.nodes == ("node-4",)
-    assert any(f.code == "landing-unsure" and "forbidden" in f.text for f in member.findings)
+    assert any(f.code == "placement-unknown" and "forbidden" in f.text for f in member.findings)
     (gate,) = (g for g in member.gates if g.name is GateName.SCHEDULABLE)
     assert "forbidden" in gate.evidence
 
@@ -210,7 +210,7 @@ def test_unready_lower_ordinal_warns_under_ordered_ready() -> None:
     cluster = make_world()
     edit = edit_members(cluster, lambda p: replace(p, ready=p.name != "zk-1"))
     plan = make_drain_plan(cluster, ("node-3",), edit=edit)
-    assert "ordered" in get_finding_codes(plan, FindingLevel.WARN)
+    assert "lower-ordinal-not-ready" in get_finding_codes(plan, FindingLevel.WARN)
 
 
 @pytest.mark.parametrize(("size", "warns"), [(10_000_000, False), (99_000_000, False), (101_000_000, True)])
@@ -251,7 +251,7 @@ def test_data_on_no_volume_warns_without_needing_option() -> None:
 def test_held_lease_warns() -> None:
     cluster = make_world()
     cluster.leases[NAMESPACE] = Lease(NAMESPACE, "zktui-maintenance", holder="bob", duration=30, renewed_at=EPOCH)
-    assert "lease" in get_finding_codes(make_drain_plan(cluster, ("node-2",)), FindingLevel.WARN)
+    assert "lease-held" in get_finding_codes(make_drain_plan(cluster, ("node-2",)), FindingLevel.WARN)
 
 
 def test_leave_cordoned_with_several_nodes_adds_note() -> None:

@@ -165,7 +165,7 @@ async def test_review_mentions_autoscalers_once(tmp_path, options):
         node.taints = (Taint("DeletionCandidateOfClusterAutoscaler", "PreferNoSchedule"),)
     plan = await harness.run_until_complete(harness.service.review(tuple(harness.world.nodes), options))
     (finding,) = (finding for finding in plan.list_findings() if "autoscaler" in finding.text)
-    assert finding.code == "candidate"
+    assert finding.code == "scale-down-candidate"
 
 
 @pytest.mark.parametrize(

@@ -91,7 +91,7 @@ NOT_ZOOKEEPER = Override(OverrideValue(False, "an annotation"))
         "server that stays needs no acknowledgment": (pod(SERVER, mirror=True), "stay, info mirror"),
         "ClickHouse Keeper gets a warning": (pod(spec=PodSpec(containers=(KEEPER,))), "evict, warn clickhouse-keeper"),
         "Keeper does not hide a server": (pod(spec=PodSpec(containers=(KEEPER, ZOOKEEPER))), f"refuse, stop {UNKNOWN}"),
-        "server marked as not ZooKeeper gets a warning": (pod(SERVER, override=NOT_ZOOKEEPER), "evict, warn said-none"),
+        "server marked as not ZooKeeper gets a warning": (pod(SERVER, override=NOT_ZOOKEEPER), "evict, warn marked-not-zookeeper"),
         "ordinary pod marked as not ZooKeeper gets no warning": (pod(override=NOT_ZOOKEEPER), "evict"),
     }
 )
