@@ -85,13 +85,19 @@ NOT_ZOOKEEPER = Override(OverrideValue(False, "an annotation"))
             f"refuse, stop {UNKNOWN}",
         ),
         "acknowledgment is no --force": (pod(ACKNOWLEDGED, owner=None), f"refuse, warn {UNKNOWN}, stop unmanaged"),
-        "server needs a grace period": (ACKNOWLEDGED.given(grace_period=0), f"refuse, stop no-grace, warn {UNKNOWN}"),
+        "server needs a grace period": (
+            ACKNOWLEDGED.given(grace_period=0),
+            f"refuse, stop zero-grace-period, warn {UNKNOWN}",
+        ),
         "terminating server is only awaited": (SERVER.terminating("web-1"), f"evict, info {UNKNOWN}, info terminating"),
         "finished server needs no acknowledgment": (pod(SERVER, phase="Failed"), "evict, info finished"),
         "server that stays needs no acknowledgment": (pod(SERVER, mirror=True), "stay, info mirror"),
         "ClickHouse Keeper gets a warning": (pod(spec=PodSpec(containers=(KEEPER,))), "evict, warn clickhouse-keeper"),
         "Keeper does not hide a server": (pod(spec=PodSpec(containers=(KEEPER, ZOOKEEPER))), f"refuse, stop {UNKNOWN}"),
-        "server marked as not ZooKeeper gets a warning": (pod(SERVER, override=NOT_ZOOKEEPER), "evict, warn marked-not-zookeeper"),
+        "server marked as not ZooKeeper gets a warning": (
+            pod(SERVER, override=NOT_ZOOKEEPER),
+            "evict, warn marked-not-zookeeper",
+        ),
         "ordinary pod marked as not ZooKeeper gets no warning": (pod(override=NOT_ZOOKEEPER), "evict"),
     }
 )
