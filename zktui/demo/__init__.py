@@ -1,1 +1,1 @@
-"""The embedded demo cluster, an imitation of Kubernetes. Of zktui, it imports only `util/spdy.py`."""
+"""The embedded demo cluster, an imitation of Kubernetes. Of zktui, it imports only a few modules of `util`."""

@@ -9,6 +9,7 @@ import yaml
 from zktui.demo.name_schemes import CONTEXT_NAMES
 from zktui.demo.state_dir import NotWritableError
 from zktui.demo.storage.unstructured import JsonObject
+from zktui.util.atomic_file import write_atomically
 from zktui.util.bounded_read import read_regular_file
 
 MAX_DEMO_KUBECONFIG_BYTES = 1 << 20
@@ -21,7 +22,6 @@ def write(path: Path, kubeconfig: JsonObject) -> str:
 
     Raise `NotWritableError` on failure, or if the file exists and points to another cluster.
     """
-    temp_path = path.parent / f".{path.name}.new"
     text = yaml.safe_dump(kubeconfig, sort_keys=False)
     try:
         if path.exists() and not _can_overwrite(_read(path)):
@@ -29,13 +29,8 @@ def write(path: Path, kubeconfig: JsonObject) -> str:
                 f"{path} exists and is not a demo kubeconfig, so it was not overwritten. {PATH_HINT}"
             )
         path.parent.mkdir(parents=True, exist_ok=True)
-        temp_path.unlink(missing_ok=True)
-        temp_path.touch(mode=0o600)
-        temp_path.write_text(text)
-        temp_path.replace(path)
+        write_atomically(path, text.encode(), sync=False)
     except (OSError, UnicodeDecodeError) as exc:
-        with contextlib.suppress(OSError):
-            temp_path.unlink(missing_ok=True)
         reason = exc.strerror if isinstance(exc, OSError) else "the file exists and is not text"
         raise NotWritableError(f"cannot write the kubeconfig to {path}: {reason}. {PATH_HINT}") from exc
     return text

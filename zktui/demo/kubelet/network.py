@@ -13,6 +13,7 @@ from typing import Any
 
 from zktui.demo.storage.store import ObjectStore
 from zktui.demo.storage.unstructured import get_labels, get_list, get_map, get_meta, get_name, get_namespace
+from zktui.util.atomic_file import write_atomically
 
 CLUSTER_DOMAIN = "cluster.local"
 ZOOKEEPER_PORTS = (2181, 2888, 3888)
@@ -82,16 +83,10 @@ class ClusterNetwork:
                 lines += [f"{address} {_format_aliases(name, namespace)}" for address, name in others if name != fqdn]
             # Java also looks up the host's name.
             lines.append(f"{ip} {socket.gethostname()}")
-            _write_atomically(self._hosts_dir / f"{key}.hosts", "\n".join(lines) + "\n")
-
-
-def _write_atomically(path: Path, text: str) -> None:
-    """Write the file with a rename, so that a reader never sees a partial file."""
-    if path.exists() and path.read_text() == text:
-        return
-    temp_path = path.with_suffix(".new")
-    temp_path.write_text(text)
-    temp_path.replace(path)
+            content = "".join(f"{line}\n" for line in lines).encode()
+            path = self._hosts_dir / f"{key}.hosts"
+            if not path.exists() or path.read_bytes() != content:
+                write_atomically(path, content, sync=False)
 
 
 def _format_aliases(name: str, namespace: str) -> str:

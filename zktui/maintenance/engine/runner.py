@@ -276,12 +276,12 @@ class Engine:
         if last_event is not None:
             self._append(last_event)
         if isinstance(self._journal, FileJournal):
-            self._save_report(self._journal)
+            await self._save_report(self._journal)
         self._notify()
 
-    def _save_report(self, journal: FileJournal) -> None:
+    async def _save_report(self, journal: FileJournal) -> None:
         try:
-            problem = save_report(journal.path)
+            problem = await asyncio.to_thread(save_report, journal.path)
         except Exception as error:  # noqa: BLE001 - a bug in the report must not fail the run
             problem = f"Internal error: cannot create the report ({format_internal_error(error)})."
         if problem:

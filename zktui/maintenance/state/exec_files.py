@@ -12,6 +12,7 @@ import re
 from pathlib import Path
 
 from zktui.maintenance.model.options import ExecCommand
+from zktui.util.atomic_file import write_atomically
 from zktui.util.bounded_read import read_regular_file
 
 MAX_NAME_LENGTH = 100
@@ -47,19 +48,11 @@ def create_private_file(path: Path, flags: int = os.O_WRONLY) -> int:
     return os.open(path, flags | os.O_CREAT | os.O_EXCL | os.O_APPEND, 0o600)
 
 
-def replace_private_file(path: Path, content: bytes) -> None:
-    """Replace the file atomically. Raises OSError."""
-    temp_path = path.with_name(f".{path.name}.new")
-    with os.fdopen(create_private_file(temp_path), "wb") as file:
-        file.write(content)
-        file.flush()
-        os.fsync(file.fileno())
-    temp_path.replace(path)
-
-
 def save_command(folder: Path, run_id: str, command: ExecCommand) -> None:
     """Store the run's command for a later resume. Raises OSError."""
-    replace_private_file(_get_command_path(folder, run_id), os.fsencode(command.template))
+    path = _get_command_path(folder, run_id)
+    path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+    write_atomically(path, os.fsencode(command.template))
 
 
 def load_command(folder: Path, run_id: str) -> ExecCommand:

@@ -8,7 +8,7 @@ import contextlib
 import os
 from pathlib import Path
 
-from zktui.maintenance.state.exec_files import replace_private_file
+from zktui.util.atomic_file import write_atomically
 from zktui.util.bounded_read import open_regular_file
 from zktui.util.redact import redact_message, redact_secrets
 from zktui.util.text import find_common_prefix, sanitize
@@ -116,4 +116,4 @@ def trim_output(path: Path, header: bytes) -> None:
         last_lines = tail.rsplit(b"\n", pieces)[-pieces:]
         kept = header + b"\n".join(last_lines)
         if len(kept) < size or not has_header:
-            replace_private_file(path, kept)
+            write_atomically(path, kept)

@@ -120,7 +120,7 @@ class StorageDrill:
             latest = await self._wait_for_gates(review, acknowledged, accept_outage=accept_outage)
             assert latest.document is not None, "a review that can start has the StatefulSet"
             self._recovery = replace(self._recovery, manifest=storage_recovery.to_manifest(latest.document))
-            storage_recovery.write_recovery_files(self._recovery)
+            await asyncio.to_thread(storage_recovery.write_recovery_files, self._recovery)
             await self._create_test_znode(latest)
 
             # Once the StatefulSet is deleted it must be recreated, even if the caller cancels.

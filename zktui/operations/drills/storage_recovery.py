@@ -7,7 +7,6 @@ ready for kubectl), BY-HAND.txt, drill.json (for zktui), the journal, and `over`
 import contextlib
 import itertools
 import json
-import os
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -22,6 +21,7 @@ from zktui.core.kube.unstructured import Unstructured, dump_json, get_bool, get_
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
+from zktui.util.atomic_file import sync_folder, write_atomically
 from zktui.util.bounded_read import read_regular_file
 
 MANIFEST_FILE = "statefulset.json"
@@ -136,32 +136,20 @@ def write_recovery_files(recovery: DrillRecovery) -> None:
         "applied": recovery.applied,
     }
 
+    texts = {
+        MANIFEST_FILE: dump_json(recovery.manifest, indent=2) + "\n",
+        INSTRUCTIONS_FILE: instructions,
+        RECORD_FILE: dump_json(record, indent=2) + "\n",
+    }
     try:
         recovery.folder.mkdir(parents=True, mode=0o700, exist_ok=True)
-        _write_durably(recovery.folder / MANIFEST_FILE, dump_json(recovery.manifest, indent=2) + "\n")
-        _write_durably(recovery.folder / INSTRUCTIONS_FILE, instructions)
-        _write_durably(recovery.folder / RECORD_FILE, dump_json(record, indent=2) + "\n")
+        for name, text in texts.items():
+            write_atomically(recovery.folder / name, text.encode(errors="surrogateescape"))
         for folder in (recovery.folder, recovery.folder.parent):
-            _sync_folder(folder)
+            sync_folder(folder)
     except OSError as error:
         message = f"Cannot write the recovery files to {recovery.folder}: {error.strerror}."
         raise RunStartError(message, "Nothing was deleted.") from error
-
-
-def _write_durably(path: Path, text: str) -> None:
-    fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    with os.fdopen(fd, "w", encoding="utf-8", errors="surrogateescape") as file:
-        file.write(text)
-        file.flush()
-        os.fsync(fd)
-
-
-def _sync_folder(path: Path) -> None:
-    fd = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(fd)
-    finally:
-        os.close(fd)
 
 
 def mark_finished(recovery: DrillRecovery) -> None:

@@ -6,6 +6,7 @@ import math
 import random
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -61,6 +62,18 @@ async def wait_until_idle() -> None:
             return
 
 
+class InlineExecutor(ThreadPoolExecutor):
+    """Runs the calls of `asyncio.to_thread` at once, because virtual time would not wait for a thread."""
+
+    def submit(self, fn, /, *args, **kwargs):
+        future = Future()
+        try:
+            future.set_result(fn(*args, **kwargs))
+        except Exception as error:  # noqa: BLE001  # passed on to the caller
+            future.set_exception(error)
+        return future
+
+
 class VirtualClock:
     """A clock that wakes sleepers in deadline order whenever all tasks are waiting."""
 
@@ -90,6 +103,7 @@ class VirtualClock:
 
     async def advance_until(self, condition: Callable[[], bool], timeout: float = 600.0) -> None:
         """Advance virtual time until `condition` holds. Raise AssertionError after `timeout` virtual seconds."""
+        asyncio.get_running_loop().set_default_executor(InlineExecutor())
         deadline = self._now + timeout
         while not condition():
             await wait_until_idle()

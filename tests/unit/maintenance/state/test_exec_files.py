@@ -8,11 +8,11 @@ import pytest
 
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.state.exec_files import (
+    create_private_file,
     get_output_path,
     get_status_path,
     load_command,
     remove_resume_files,
-    replace_private_file,
     save_command,
 )
 from zktui.maintenance.state.journal import get_journal_path, iter_journals
@@ -24,7 +24,7 @@ ODD_NAMES = ("node-1", "a" * 253, "a" * 252 + "b", "../../up", "a/b", "a_b", "a 
 def test_every_node_name_gets_its_own_file_beside_the_journal(tmp_path: Path) -> None:
     paths = [get_output_path(tmp_path, RUN, name, attempt) for name in ODD_NAMES for attempt in (1, 2)]
     for path in (*paths, *map(get_status_path, paths)):
-        replace_private_file(path, b"")
+        os.close(create_private_file(path))
     assert len(list(get_journal_path(tmp_path, RUN).parent.iterdir())) == 4 * len(ODD_NAMES)
     assert list(iter_journals(tmp_path)) == []
 

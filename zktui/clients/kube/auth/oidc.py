@@ -31,6 +31,7 @@ lazy from zktui.clients.kube.kubeconfig import go_yaml
 lazy from zktui.clients.kube.net.deadline import DeadlineConnection
 lazy from zktui.clients.kube.net.pool import create_pool_manager
 lazy from zktui.clients.kube.net.proxy import find_proxy
+lazy from zktui.util.atomic_file import write_atomically
 
 EXPIRY_LEEWAY = 10.0
 """A token counts as expired this many seconds before its expiry, as in kubectl."""
@@ -295,16 +296,7 @@ def _save_tokens(file: Path, user: str, new_tokens: Mapping[str, str]) -> None:
         for entry in document["users"]:
             if entry.get("name") == user:
                 entry["user"]["auth-provider"]["config"].update(new_tokens)
-
-        temp_path = file.with_name(f".{file.name}.{os.getpid()}")
-        fd = os.open(temp_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        try:
-            with os.fdopen(fd, "w", encoding="utf-8") as f:
-                f.write(go_yaml.dump(document))
-            temp_path.chmod(file.stat().st_mode & 0o777)
-            temp_path.replace(file)
-        finally:
-            temp_path.unlink(missing_ok=True)
+        write_atomically(file, go_yaml.dump(document).encode(), keep_permissions=True)
 
 
 @contextmanager
