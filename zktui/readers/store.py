@@ -274,6 +274,6 @@ class Store:
         )
 
 
-def member_sort_key(pod: Pod) -> tuple[tuple[tuple[int, int | str], ...], float]:
+def member_sort_key(pod: Pod) -> tuple[str, float]:
     """Return a key that sorts pods by owner name and then by ordinal. Of two with one name, the older comes first."""
     return natural_sort_key(pod.name), pod.created_at or 0

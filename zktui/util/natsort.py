@@ -11,7 +11,8 @@ from zktui.util.text import find_common_prefix
 SORT_CHUNK_SIZE = 20_000
 """The number of names that are sorted at a time, because one `sort` of a million blocks every other thread.
 
-In a longer list, only the number at the end of a name is compared numerically.
+In a longer list, only the number at the end of a name is compared numerically, because the key of a name with many
+numbers, such as a UUID, takes several times as long.
 """
 _DIGITS = "0123456789"
 _NUMBER_PATTERN = re.compile("[0-9]+")
@@ -41,6 +42,10 @@ def sort_naturally(names: Iterable[str]) -> tuple[str, ...]:
 def _all_numbers_key(name: str) -> str:
     encoded = _NUMBER_PATTERN.sub(lambda match: _encode_number(match[0]), name)
     return f"{encoded}\0{name}"
+
+
+natural_sort_key = lru_cache(maxsize=16384)(_all_numbers_key)
+"""The key that sorts node-2 before node-10. It is cached, because every change to a node sorts all nodes again."""
 
 
 def _last_number_key(name: str) -> str:
@@ -89,27 +94,3 @@ def _release_gil(run: list[str]) -> list[str]:
     """Let other threads run, and return `run` unchanged."""
     time.sleep(0)
     return run
-
-
-@lru_cache(maxsize=16384)  # every change to a node sorts all nodes again
-def natural_sort_key(name: str) -> tuple[tuple[int, int | str], ...]:
-    """Return a key that sorts node-2 before node-10."""
-    parts: list[tuple[int, int | str]] = []
-    digits = ""
-    text = ""
-    for char in name:
-        if char.isdecimal():
-            if text:
-                parts.append((1, text))
-                text = ""
-            digits += char
-        else:
-            if digits:
-                parts.append((0, int(digits)))
-                digits = ""
-            text += char
-    if digits:
-        parts.append((0, int(digits)))
-    if text:
-        parts.append((1, text))
-    return tuple(parts)

@@ -23,7 +23,6 @@ from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.readers.store import Store
-from zktui.util.natsort import natural_sort_key
 
 KEY = detect_ensembles([make_statefulset()])[0].key
 
@@ -164,9 +163,3 @@ async def test_wait_for_times_out() -> None:
     store = make_store(FakeClock())
     with pytest.raises(TimeoutError):
         await store.wait_for(lambda view: not view.nodes, timeout=0.01)
-
-
-@pytest.mark.parametrize("names", [["node-1", "node-2", "node-10"], ["a", "a1b2", "a1b10", "b"], ["1", "2", "10", "x"]])
-def test_natural_order(names: list[str]) -> None:
-    shuffled = names[1::2] + names[::2]
-    assert sorted(shuffled, key=natural_sort_key) == names

@@ -5,12 +5,13 @@ import random
 import pytest
 
 from zktui.util import natsort
-from zktui.util.natsort import choose_sort_key, sort_naturally
+from zktui.util.natsort import choose_sort_key, natural_sort_key, sort_naturally
 
 
 def test_numbers_in_names_sort_as_numbers() -> None:
-    names = ["10", "1", "9", "host10.x", "host9.x", "01", "-", "a"]
-    assert sort_naturally(names) == ("-", "01", "1", "9", "10", "a", "host9.x", "host10.x")
+    names = ("-", "01", "1", "9", "10", "a", "a1b2", "a1b10", "host9.x", "host10.x", "node-2", "node1")
+    assert sort_naturally(reversed(names)) == names
+    assert tuple(sorted(set(names), key=natural_sort_key)) == names
     assert sort_naturally([]) == ()
 
 
