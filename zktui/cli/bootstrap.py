@@ -25,7 +25,7 @@ from zktui.readers.store import Store
 from zktui.session import Session
 from zktui.util import debug_log, gc_tuning, structs, terminal
 from zktui.util.bounded_read import read_regular_file
-from zktui.util.concurrency import cancel_leftover_tasks, report_handled_error, spawn_task
+from zktui.util.concurrency import cancel_and_wait, cancel_leftover_tasks, report_handled_error, spawn_task
 from zktui.util.crash_report import CrashReporter
 from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, UsageError, ZktuiError
 from zktui.util.redact import redact_secrets
@@ -482,9 +482,7 @@ class _SourceFeeds:
             self._tasks.insert(0, spawn_task(log_view_changes(self._store), "debug log"))
 
     async def stop(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(self._tasks)
 
     async def _feed(self, source: DeltaSource) -> None:
         """Feed the store until the source ends. After an unexpected error, mark its data stale and reopen it."""

@@ -14,7 +14,7 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.logs.markers import make_marker
 from zktui.logs.sort_keys import KeyedLine, LineKeyer, stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
-from zktui.util.concurrency import spawn_task
+from zktui.util.concurrency import TaskSet
 from zktui.util.text import format_count
 
 LinesCallback = Callable[[list[LogLine]], None]
@@ -123,7 +123,7 @@ class LogFeed:
         self._flush_timer: asyncio.TimerHandle | None = None
         self._hold_until = 0.0
         self._last_delivered_key = ""
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
 
     def set_pods(self, ensemble: Ensemble, pods: Sequence[Pod]) -> None:
         """Follow these pods from now on, once their containers have started. This is cheap if nothing changed."""
@@ -162,7 +162,7 @@ class LogFeed:
     async def close(self) -> None:
         """Call `stop`, and wait until the streams have ended."""
         self.stop()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.wait()
 
     def _update_stream(self, stream: _Stream, ensemble: Ensemble, pod: Pod) -> None:
         if pod.restarts > stream.pod.restarts:
@@ -197,10 +197,7 @@ class LogFeed:
         if stream.task is not None:
             stream.task.cancel()
         stream.container = container
-        task = spawn_task(self._follow(container, stream), f"log {stream.pod.name}")
-        stream.task = task
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        stream.task = self._tasks.spawn(self._follow(container, stream), f"log {stream.pod.name}")
 
     def _retire_stream(self, stream: _Stream) -> None:
         now = self._clock.now()

@@ -16,7 +16,7 @@ from zktui.core.zookeeper.types import EnsembleKey, ServerMode
 from zktui.readers.access.certificates import CertificateTracker, list_tls_ports, read_certificates
 from zktui.readers.access.services import READ_TIMEOUT, ServiceTracer, list_services
 from zktui.session import Session
-from zktui.util.concurrency import spawn_task
+from zktui.util.concurrency import cancel_and_wait, spawn_task
 
 Accesses = Mapping[EnsembleKey, ClientAccess]
 
@@ -114,10 +114,7 @@ class AccessMonitor:
         return self._accesses
 
     async def close(self) -> None:
-        tasks = list(self._tasks.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(self._tasks.values())
 
     def _track(self) -> _Tracked:
         ports = self._session.ports

@@ -19,7 +19,7 @@ from zktui.core.health.investigation import Investigation
 from zktui.core.health.model import UNMEASURED, Health
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.session import Session
-from zktui.util.concurrency import spawn_task
+from zktui.util.concurrency import TaskSet
 from zktui.util.structs import replace
 lazy from zktui.monitoring.inquiry import Inquiry, Symptom
 lazy from zktui.monitoring.investigation_rounds import RoundRunner
@@ -62,7 +62,7 @@ class Investigator:
         self._session = session
         self._inquiries: dict[EnsembleKey, tuple[Inquiry, Inquiry]] = {}
         """For each ensemble that has been in trouble, the inquiry into looking members and that into slow ones."""
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
 
     def update(
         self,
@@ -90,10 +90,7 @@ class Investigator:
         return investigations
 
     async def close(self) -> None:
-        tasks = list(self._tasks)
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._tasks.close()
 
     @cached_property
     def _runner(self) -> RoundRunner:
@@ -113,9 +110,7 @@ class Investigator:
             if is_paused:
                 inquiry.interrupt()
             elif has_turn and inquiry.is_due(facts.now):
-                inquiry.task = spawn_task(test(inquiry, facts), "looking for a cause")
-                self._tasks.add(inquiry.task)
-                inquiry.task.add_done_callback(self._tasks.discard)
+                inquiry.task = self._tasks.spawn(test(inquiry, facts), "looking for a cause")
 
         if looking.is_over and slow.is_over:
             del self._inquiries[key]

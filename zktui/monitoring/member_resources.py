@@ -16,7 +16,7 @@ from zktui.monitoring.investigation_rounds import CGROUP_TIMEOUT, GUARD_SECONDS
 from zktui.readers.containers.cgroup import sample_cgroup
 from zktui.readers.health.heap import read_heap
 from zktui.session import Session
-from zktui.util.concurrency import spawn_task
+from zktui.util.concurrency import TaskSet
 
 READ_INTERVAL = 10.0
 """The seconds from one reading of the cgroup or the heap to the next."""
@@ -68,7 +68,7 @@ class ResourceMonitor:
         self._schedules: dict[str, _Schedule] = {}
         """By pod UID."""
         self._forbidden_namespaces: set[str] = set()
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
 
     def update(self, view: ClusterView, ensemble: Ensemble, pod: Pod) -> MemberResources | None:
         """Start the readings that are due, and return what is known, or None if no container runs. Never waits."""
@@ -96,10 +96,7 @@ class ResourceMonitor:
             schedule.resources.troubled_samples = 0
 
     async def close(self) -> None:
-        tasks = list(self._tasks)
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._tasks.close()
 
     def _get_schedule(self, view: ClusterView, pod: Pod, started_at: float) -> _Schedule:
         schedule = self._schedules.get(pod.uid)
@@ -121,10 +118,7 @@ class ResourceMonitor:
             schedule.exec_task = self._spawn(self._read_storage(schedule, ensemble, pod))
 
     def _spawn(self, reading: Coroutine[object, object, None]) -> asyncio.Task[None]:
-        task = spawn_task(reading, "reading a member's resources")
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return task
+        return self._tasks.spawn(reading, "reading a member's resources")
 
     async def _read_heap(self, schedule: _Schedule, ensemble: Ensemble, pod: Pod) -> None:
         reply = await read_heap(self._session.members, ensemble, pod)

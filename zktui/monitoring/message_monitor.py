@@ -18,7 +18,7 @@ from zktui.core.zookeeper.types import EnsembleKey, ServerMode
 from zktui.incident.message_sample import WINDOW_SECONDS, MessageSample
 from zktui.monitoring.member_lookups import MAX_WATCHED
 from zktui.session import Session
-from zktui.util.concurrency import spawn_task
+from zktui.util.concurrency import TaskSet
 lazy from zktui.incident.recurring import LogEvents, RecurringMessages
 
 ASSESSMENT_INTERVAL = 5.0
@@ -58,7 +58,7 @@ class MessageMonitor:
         """By pod UID."""
         self._tracked: dict[EnsembleKey, _Tracked] = {}
         self._streams: dict[str, asyncio.Task[None]] = {}
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
         session.log_tap.listener = self._add_lines
 
     def get_messages(self, key: EnsembleKey) -> EnsembleMessages:
@@ -79,10 +79,7 @@ class MessageMonitor:
                 self._start_assessment(tracked, ensemble)
 
     async def close(self) -> None:
-        tasks = list(self._tasks)
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._tasks.close()
 
     def _add_lines(self, pod: PodKey, lines: Sequence[LogLine]) -> None:
         if pod.uid not in self._samples:
@@ -90,10 +87,7 @@ class MessageMonitor:
         self._samples[pod.uid].add(lines)
 
     def _start_task(self, work: Coroutine[None, None, None]) -> asyncio.Task[None]:
-        task = spawn_task(work, "watching the logs")
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return task
+        return self._tasks.spawn(work, "watching the logs")
 
     def _start_assessment(self, tracked: _Tracked, view: EnsembleView) -> None:
         clock = self._session.clock

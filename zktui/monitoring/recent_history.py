@@ -21,7 +21,7 @@ from zktui.core.logs.advice import KnownError
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.session import Session
-from zktui.util.concurrency import spawn_task
+from zktui.util.concurrency import TaskSet
 lazy from zktui.monitoring.message_monitor import MessageMonitor
 lazy from zktui.monitoring.role_logs import RoleLogs
 
@@ -159,7 +159,7 @@ class HistoryMonitor:
         self._session = session
         self._messages = MessageMonitor(session)
         self._tracked: dict[EnsembleKey, _Tracked] = {}
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
 
     def update(self, view: ClusterView, displayed: EnsembleKey | None, activity: Activity) -> Histories:
         """Start the reads that are due, and return what is known. This never waits."""
@@ -188,15 +188,12 @@ class HistoryMonitor:
         return histories
 
     async def close(self) -> None:
-        tasks = list(self._tasks)
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, self._messages.close(), return_exceptions=True)
+        self._tasks.cancel()
+        await self._messages.close()
+        await self._tasks.wait()
 
     def _start_task(self, work: Coroutine[None, None, None]) -> None:
-        task = spawn_task(work, "reading the recent logs")
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.spawn(work, "reading the recent logs")
 
     def _start_due_look_back(self, tracked: _Tracked, view: EnsembleView) -> None:
         if view.quorum.health is not QuorumHealth.QUORUM or len(self._tasks) >= MAX_ENSEMBLES:

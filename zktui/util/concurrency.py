@@ -10,7 +10,7 @@ import queue
 import threading
 import time
 import weakref
-from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Iterable, Iterator
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from typing import Any
@@ -118,6 +118,50 @@ def spawn_task(
     task = asyncio.create_task(coro, name=name)
     task.add_done_callback(partial(_on_task_done, on_error=on_error))
     return task
+
+
+async def cancel_and_wait(tasks: Iterable[asyncio.Task[Any]]) -> None:
+    """Cancel the tasks, and wait until they have ended. Their errors are not raised."""
+    cancelled = list(tasks)
+    for task in cancelled:
+        task.cancel()
+    await asyncio.gather(*cancelled, return_exceptions=True)
+
+
+class TaskSet:
+    """The background tasks of one owner. A task leaves the set when it ends."""
+
+    def __init__(self) -> None:
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    def __len__(self) -> int:
+        return len(self._tasks)
+
+    def __iter__(self) -> Iterator[asyncio.Task[None]]:
+        return iter(self._tasks)
+
+    def spawn(
+        self, coro: Coroutine[Any, Any, None], name: str, on_error: Callable[[Exception], object] | None = None
+    ) -> asyncio.Task[None]:
+        """Start a task whose exception is reported as by `spawn_task`."""
+        return self.add(spawn_task(coro, name, on_error))
+
+    def add(self, task: asyncio.Task[None]) -> asyncio.Task[None]:
+        """Keep and return a task, without reporting its exception."""
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    def cancel(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+
+    async def wait(self) -> None:
+        """Wait until the present tasks have ended. Their errors are not raised."""
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    async def close(self) -> None:
+        await cancel_and_wait(self._tasks)
 
 
 @asynccontextmanager

@@ -1,13 +1,12 @@
 """Reads znodes through any serving member, and reconnects when pods are replaced. It does not use Textual."""
 
-import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import BrowserConnector, BrowserError, BrowserSession, Znode
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import ServerMode, ZnodeChildren
-from zktui.util.concurrency import spawn_task
+from zktui.util.concurrency import TaskSet
 
 MAX_AUTO_LIST = 10_000
 """The number of children above which a znode is listed only on the user's request."""
@@ -35,7 +34,7 @@ class ZnodeReader:
         self._view: EnsembleView | None = None
         self._session: BrowserSession | None = None
         self._session_pod_uids: frozenset[str] = frozenset()
-        self._closing: set[asyncio.Task[None]] = set()
+        self._closing = TaskSet()
 
     def set_ensemble(self, view: EnsembleView | None) -> None:
         """Switch to this ensemble, and close the session if it belongs to another one."""
@@ -62,7 +61,7 @@ class ZnodeReader:
 
     async def close(self) -> None:
         self._discard_session()
-        await asyncio.gather(*self._closing, return_exceptions=True)
+        await self._closing.wait()
 
     async def _read[T](self, read: Callable[[BrowserSession], Awaitable[T]]) -> T:
         try:
@@ -107,6 +106,4 @@ class ZnodeReader:
         session = self._session
         self._session = None
         if session is not None:
-            task = spawn_task(session.close(), "close znode session", self._report_error)
-            self._closing.add(task)
-            task.add_done_callback(self._closing.discard)
+            self._closing.spawn(session.close(), "close znode session", self._report_error)

@@ -18,6 +18,7 @@ from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.run_state import MachineState
+from zktui.util.concurrency import TaskSet
 from zktui.util.crash_report import format_internal_error
 from zktui.util.text import format_count
 
@@ -37,7 +38,7 @@ class RunRecorder:
         self._append = append
         self._probe = probe
         self._event_recorder = event_recorder
-        self._event_tasks: set[asyncio.Task[None]] = set()
+        self._event_tasks = TaskSet()
         self._reported_errors: set[str] = set()
         """The reasons why an Event could not be written. Each is journaled once."""
         self._snapshot_count = 0
@@ -81,9 +82,7 @@ class RunRecorder:
         if self._event_recorder is None:
             return
         for event in build_events(before, after):
-            task = asyncio.get_running_loop().create_task(self._write_event(self._event_recorder, event))
-            self._event_tasks.add(task)
-            task.add_done_callback(self._event_tasks.discard)
+            self._event_tasks.add(asyncio.create_task(self._write_event(self._event_recorder, event)))
 
     async def _write_event(self, event_recorder: EventRecorder, event: EventSpec) -> None:
         try:

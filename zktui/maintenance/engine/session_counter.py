@@ -18,7 +18,7 @@ from zktui.core.zookeeper.types import Ensemble, MemberReport
 from zktui.maintenance.engine.expiry_ledger import ExpiryLedger, ExpirySource, ServerRecord
 from zktui.maintenance.model.client_sessions import ExpiryStep, SessionCount, StepExpiries
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.util.concurrency import report_handled_error, spawn_task
+from zktui.util.concurrency import cancel_and_wait, report_handled_error, spawn_task
 from zktui.util.structs import replace
 from zktui.util.text import parse_timestamp
 
@@ -154,10 +154,7 @@ class SessionCounter:
     async def close(self) -> None:
         """Cancel the reads in progress, and start no more."""
         self._is_closed = True
-        tasks = (*self._reads.values(), *self._log_tasks.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait((*self._reads.values(), *self._log_tasks.values()))
 
     def _start_read(self, server: ServerRecord) -> None:
         if not self._is_closed and (server not in self._reads or self._reads[server].done()):

@@ -11,7 +11,7 @@ from zktui.core.kube.api_resources import EVENTS
 from zktui.core.kube.events import EVICTED, ObservedEvent, decode_event
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.util.concurrency import report_handled_error
+from zktui.util.concurrency import TaskSet, report_handled_error
 
 READ_TIMEOUT = 5.0
 RETRY_INTERVAL = 30.0
@@ -29,7 +29,7 @@ class EvictionReader:
         self._events: dict[EnsembleKey, dict[str, tuple[ObservedEvent, ...]]] = {}
         self._due: dict[tuple[str, bool], float] = {}
         """When to read for a pod, by its UID and whether it is evicted itself."""
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
 
     def update(self, view: ClusterView) -> Evictions:
         """Start the reads that are due, and return what is known. This never waits."""
@@ -50,9 +50,7 @@ class EvictionReader:
                 self._due[identity] = earlier.get(identity, now)
                 if now >= self._due[identity] and len(self._tasks) < MAX_SUSPECTS:
                     self._due[identity] = now + RETRY_INTERVAL
-                    task = asyncio.create_task(self._read(self._objects, ensemble.key, pod))
-                    self._tasks.add(task)
-                    task.add_done_callback(self._tasks.discard)
+                    self._tasks.add(asyncio.create_task(self._read(self._objects, ensemble.key, pod)))
         return self._events
 
     async def read(self, view: ClusterView) -> Evictions:
@@ -61,9 +59,7 @@ class EvictionReader:
         return self._events
 
     async def close(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.close()
 
     async def _read(self, objects: DynamicClient, key: EnsembleKey, pod: Pod) -> None:
         fields = f"involvedObject.kind=Pod,involvedObject.name={pod.name},reason={EVICTED}"

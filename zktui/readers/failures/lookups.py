@@ -17,7 +17,7 @@ from zktui.core.zookeeper.log_quote import LogQuote
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.readers.failures.log_digest import DigestCache
 from zktui.readers.failures.log_quotes import QuoteReader
-from zktui.util.concurrency import report_handled_error
+from zktui.util.concurrency import TaskSet, report_handled_error
 from zktui.util.structs import replace
 
 LOOKUP_TIMEOUT = 5.0
@@ -125,7 +125,7 @@ class LookupMonitor:
         self._reader = reader
         self._clock = clock
         self._schedules: dict[tuple[str, ...], _Schedule] = {}
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
 
     def update(self, suspects: Iterable[Suspect]) -> tuple[Lookup, ...]:
         """Start the lookups that are due, and return those that have finished. This never waits.
@@ -149,9 +149,7 @@ class LookupMonitor:
             if schedule.task is None and (has_new_exit or has_new_age or now >= schedule.due):
                 schedule.exits = exits
                 schedule.unready_since = unready_since
-                schedule.task = asyncio.create_task(self._look_up(suspect, schedule))
-                self._tasks.add(schedule.task)
-                schedule.task.add_done_callback(self._tasks.discard)
+                schedule.task = self._tasks.add(asyncio.create_task(self._look_up(suspect, schedule)))
 
         for schedule in earlier.values():
             if schedule.task is not None:
@@ -167,13 +165,13 @@ class LookupMonitor:
         for key in by_key:
             self._schedules.setdefault(key, _Schedule(due=self._clock.now()))
         self.update(by_key.values())
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.wait()
         return self._list_results()
 
     async def close(self) -> None:
         """Cancel the lookups that are in progress, and wait for them to end."""
         self.update(())
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.wait()
 
     async def _look_up(self, suspect: Suspect, schedule: _Schedule) -> None:
         try:

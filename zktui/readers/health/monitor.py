@@ -1,6 +1,5 @@
 """Keeps the health of every ensemble up to date, for the UI and --plain."""
 
-import asyncio
 import math
 from collections.abc import Coroutine, Mapping
 from dataclasses import dataclass, field
@@ -23,7 +22,7 @@ from zktui.readers.health.connection_limit import find_clients_at_limit, list_re
 from zktui.readers.health.data_reader import DataReader
 from zktui.readers.load.client_pods import ClientPods, PodLocator
 from zktui.readers.load.monitor import LoadMonitor
-from zktui.util.concurrency import spawn_task
+from zktui.util.concurrency import TaskSet
 from zktui.util.structs import replace
 
 ASSESSMENT_INTERVAL = 0.9
@@ -57,7 +56,7 @@ class HealthMonitor:
         self._pods = ClientPods(cluster)
         self._clock = clock
         self._tracked: dict[EnsembleKey, _Tracked] = {}
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
         self.load = LoadMonitor(members, clock)
 
     def update(self, view: ClusterView, displayed: EnsembleKey | None = None) -> Mapping[EnsembleKey, Health]:
@@ -74,10 +73,9 @@ class HealthMonitor:
         return {key: tracked.health for key, tracked in self._tracked.items()}
 
     async def close(self) -> None:
-        tasks = list(self._tasks)
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, self.load.close(), return_exceptions=True)
+        self._tasks.cancel()
+        await self.load.close()
+        await self._tasks.wait()
 
     def _assess(self, history: LoadHistory, tracked: _Tracked, now: float) -> None:
         view = history.ensemble
@@ -101,9 +99,7 @@ class HealthMonitor:
         tracked.health = replace(health, clients_at_limit=dict(tracked.clients_at_limit), data=tracked.data)
 
     def _start_task(self, work: Coroutine[None, None, None]) -> None:
-        task = spawn_task(work, "measuring the health")
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.spawn(work, "measuring the health")
 
     async def _compare_data(self, view: EnsembleView, tracked: _Tracked) -> None:
         reader = DataReader(self._members, self._clock, view.ensemble)

@@ -10,7 +10,7 @@ from zktui.core.interfaces import Clock, MemberClient, Rejection
 from zktui.core.load.history import LoadHistory
 from zktui.core.load.meter import MAX_AGE, MemberMeter
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member
-from zktui.util.concurrency import spawn_task
+from zktui.util.concurrency import cancel_and_wait, spawn_task
 
 SAMPLE_INTERVAL = 5.0
 STEADY_INTERVAL = 9.0
@@ -84,10 +84,7 @@ class LoadMonitor:
             self._advance(schedule, now, is_displayed=key == displayed, is_undecided=key in undecided)
 
     async def close(self) -> None:
-        tasks = list(self._tasks.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(self._tasks.values())
 
     def _advance(self, schedule: _Schedule, now: float, *, is_displayed: bool, is_undecided: bool) -> None:
         history = schedule.history

@@ -10,7 +10,7 @@ from zktui.core.interfaces import BrowserError, Znode
 from zktui.core.zookeeper.types import Stat, ZnodeChildren
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.watch import BranchWatcher
-from zktui.util.concurrency import spawn_task
+from zktui.util.concurrency import TaskSet
 from zktui.util.structs import replace
 from zktui.znodes.owners import OwnerResolver, explain_znode
 from zktui.znodes.paths import get_basename, get_parent_path, join_path
@@ -61,7 +61,7 @@ class BrowserController:
         self._on_details = on_details
         self._watcher = BranchWatcher(router, self._on_watch_events, on_error)
         self._recheck_count = 0
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
         self._read_slots = asyncio.Semaphore(MAX_BACKGROUND_READS)
         self._data_task: asyncio.Task[None] | None = None
         self._selected = ""
@@ -112,14 +112,11 @@ class BrowserController:
 
     def stop(self) -> None:
         """Cancel all pending reads. No results are applied after this."""
-        for task in self._tasks:
-            task.cancel()
+        self._tasks.cancel()
 
     async def close(self) -> None:
         """Cancel all pending reads, and wait until they and the sessions have ended."""
-        tasks = list(self._tasks)
-        self.stop()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._tasks.close()
         await self._watcher.close()
         await self._reader.close()
 
@@ -220,10 +217,7 @@ class BrowserController:
     # -- implementation
 
     def _start_task(self, coroutine: Coroutine[None, None, None]) -> asyncio.Task[None]:
-        task = spawn_task(coroutine, "znodes", self._on_error)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return task
+        return self._tasks.spawn(coroutine, "znodes", self._on_error)
 
     async def _list_children(self, path: str, *, unlimited: bool = False) -> None:
         branch = self._tree.model.find_branch(path)

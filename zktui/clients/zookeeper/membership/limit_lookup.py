@@ -28,7 +28,7 @@ from zktui.clients.zookeeper.connection.slots import MemberSlots
 from zktui.core.interfaces import Clock
 from zktui.core.kube.objects import Container, Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport
-from zktui.util.concurrency import DaemonThreadPool, spawn_task
+from zktui.util.concurrency import DaemonThreadPool, TaskSet
 from zktui.util.structs import replace
 
 REQUEST_TIMEOUT = 2.0
@@ -68,7 +68,7 @@ class LimitLookup:
         self._threads = DaemonThreadPool("zk-limit", 16)
         self._targets: dict[tuple[str, str], _LookupTarget] = {}
         """The targets, by the pod's namespace and name."""
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._closed = False
         self._remember_loop()
@@ -111,13 +111,12 @@ class LimitLookup:
         """Cancel the lookups, and start no more."""
         self._closed = True
         self._threads.close()
-        for task in self._tasks:
-            task.cancel()
+        self._tasks.cancel()
 
     async def stop(self) -> None:
         """Close, and wait until the lookups have ended."""
         self.close()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.wait()
 
     def _remember_loop(self) -> None:
         with contextlib.suppress(RuntimeError):
@@ -152,9 +151,7 @@ class LimitLookup:
 
     def _start(self, target: _LookupTarget) -> asyncio.Task[None] | None:
         if target.task is None and target.is_due and not self._closed:
-            target.task = spawn_task(self._look_up(target), f"connection limit of {target.pod.name}")
-            self._tasks.add(target.task)
-            target.task.add_done_callback(self._tasks.discard)
+            target.task = self._tasks.spawn(self._look_up(target), f"connection limit of {target.pod.name}")
         return target.task
 
     async def _look_up(self, target: _LookupTarget) -> None:

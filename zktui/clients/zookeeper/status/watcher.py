@@ -20,7 +20,7 @@ from zktui.core.zookeeper.types import (
     MemberReport,
     ServerMode,
 )
-from zktui.util.concurrency import report_handled_error
+from zktui.util.concurrency import cancel_and_wait, report_handled_error
 from zktui.util.structs import replace
 
 ListEnsembles = Callable[[], Sequence[tuple[Ensemble, Sequence[Pod]]]]
@@ -160,10 +160,7 @@ class MemberWatcher:
                         if state.changed is not None and not had_changes:
                             state.changed.clear()  # This batch itself caused the change.
         finally:
-            tasks = list(state.tasks.values())
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await cancel_and_wait(state.tasks.values())
 
     async def _wait_for_work(self, state: _WatchState) -> None:
         """Wait until a reply arrives or a request may be due. Replies that arrive together go into one batch."""
