@@ -5,6 +5,7 @@ typed in `objects`.
 """
 
 import json
+import math
 import sys
 from collections.abc import Mapping, Sequence
 from typing import cast
@@ -49,9 +50,9 @@ def get_message(document: object, *path: str | int) -> str:
 
 
 def get_float(document: object, *path: str | int) -> float:
-    """Return the number at the path, or 0.0 if there is none."""
+    """Return the finite number at the path, or 0.0 if there is none."""
     value = get_nested(document, *path)
-    return float(value) if isinstance(value, int | float) else 0.0
+    return float(value) if isinstance(value, int | float) and math.isfinite(value) else 0.0
 
 
 def get_int(document: object, *path: str | int) -> int | None:

@@ -88,7 +88,10 @@ def _check_disruptions(
     """The termination taints of the run's own `nodes` are left to `check_termination`."""
     for reason in find_foreign_disruptions(snapshot, ensemble, evicted=frozenset(), waived=nodes):
         yield Finding(
-            FindingLevel.WARN, f"{name}: {reason.text}", "wait for the other disruption to end", code="foreign-disruption"
+            FindingLevel.WARN,
+            f"{name}: {reason.text}",
+            "wait for the other disruption to end",
+            code="foreign-disruption",
         )
 
     hosts = (pod.node for pod in snapshot.get_member_pods(ensemble))
@@ -264,7 +267,12 @@ def check_member(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member, 
         group_pods = [other for other in snapshot.get_member_pods(ensemble) if group.owns(other)]
         missing = unready_ordinals_reason(owner, group_pods, pod)
         if missing:
-            yield Finding(FindingLevel.WARN, missing, "wait for the lower ordinals to become Ready", code="lower-ordinal-not-ready")
+            yield Finding(
+                FindingLevel.WARN,
+                missing,
+                "wait for the lower ordinals to become Ready",
+                code="lower-ordinal-not-ready",
+            )
         revision = get_next_revision(owner, pod)
         if pod.revision and revision and pod.revision != revision:
             text = f"Evicting {pod.name} also upgrades it: revision {pod.revision} → {revision}"

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import NamedTuple, cast
 
 from zktui.core.advice import command_hints
-from zktui.core.kube.unstructured import dump_json
+from zktui.core.kube.unstructured import dump_json, parse_object
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
 from zktui.maintenance.state.migrate import JOURNAL_VERSION, upgrade_journal
@@ -24,6 +24,8 @@ from zktui.util.structs import replace
 MAX_JOURNAL_LINE_BYTES = 64 << 20
 MAX_JOURNAL_LINES = 2_000_000
 """A journal has no limit in bytes, because its copies of the run's state grow with the number of nodes."""
+_MAX_TIMESTAMP = 1e11
+"""Seconds since the epoch that every platform can still turn into a date."""
 _KINDS = {kind.value: kind for kind in JournalKind}
 JOURNAL_ERROR_HINT = (
     "zktui makes no changes without a journal. Free disk space, or set XDG_STATE_HOME to a writable directory."
@@ -153,7 +155,7 @@ def to_json(event: JournalEvent) -> dict[str, JsonValue]:
 
 def parse_line(line: bytes) -> JournalEvent:
     """Decode the event of one line, which `upgrade_journal` has yet to see. Raise `ValueError` if it is no event."""
-    fields = _parse_object(line)
+    fields = cast("Mapping[str, JsonValue]", parse_object(line))
     version = fields.get("v")
     if not isinstance(version, int | None):
         raise ValueError("invalid version")
@@ -165,7 +167,9 @@ def parse_line(line: bytes) -> JournalEvent:
     kind = fields.get("kind")
     text = fields.get("text")
     if not isinstance(seq, int) or not isinstance(timestamp, int | float):
-        raise ValueError("missing seq or time")
+        raise ValueError("not an event with seq and time")
+    if not 0 <= timestamp < _MAX_TIMESTAMP:
+        raise ValueError("time out of range")
     if not isinstance(kind, str) or not isinstance(text, str):
         raise ValueError("missing kind or text")
 
@@ -214,16 +218,6 @@ def iter_journal_lines(path: Path) -> Iterator[bytes]:
                     yield line
     except OSError as error:
         raise JournalError(f"Cannot read the journal {path}: {error.strerror}.") from error
-
-
-def _parse_object(line: bytes) -> Mapping[str, JsonValue]:
-    try:
-        parsed = cast(JsonValue, json.loads(line))
-    except RecursionError as error:
-        raise ValueError("nested too deeply") from error
-    if not isinstance(parsed, dict):
-        raise ValueError("not a JSON object")
-    return parsed
 
 
 def _is_locked_elsewhere(fd: int) -> bool:

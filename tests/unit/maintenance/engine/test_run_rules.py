@@ -71,8 +71,8 @@ AHEAD = QUEUED.at(name="node-3", cordoned_by_us=True).cordoned_by(RUN_ID, "node-
         "node that was not queued stays cordoned": (AHEAD.request_state(extra_uncordons=()), "cordon node-1"),
         "next queued node is waited for": (AHEAD.request_state(extra_uncordons=("node-2", "node-3")), "claim"),
         "node whose turn has come keeps its cordon": (
-            NEXT.own_cordon(NodeStep.HOLD).request_state(extra_uncordons=("node-1",)),
-            "hold",
+            NEXT.own_cordon(NodeStep.DRAIN).track("zk-0").request_state(extra_uncordons=("node-1",)),
+            "evict zk-0",
         ),
         "unreadable node does not hold up the run": (AHEAD.read("target_nodes", FAILED, "node-3"), "cordon node-1"),
         "uncordon waits for the retry delay": (AHEAD.cordon_state(retry_at=NOW + 1), "claim"),

@@ -40,7 +40,18 @@ def test_torn_last_line_is_ignored(tmp_path: Path) -> None:
     assert [e.text for e in read_journal(journal.path)] == ["one"]
 
 
-@pytest.mark.parametrize("line", [b"not json\n", b"[]\n", b'{"seq": 7, "time": 1, "kind": "a", "text": "b"}\n'])
+@pytest.mark.parametrize(
+    "line",
+    [
+        b"not json\n",
+        b"[]\n",
+        b'{"seq": 7, "time": 1, "kind": "a", "text": "b"}\n',
+        b'{"seq": 1, "time": 1e300, "kind": "a", "text": "b"}\n',
+        b'{"seq": 1, "time": 1, "kind": "a", "text": "b", "data": {"state": %s}}\n' % (b"[" * 900 + b"]" * 900),
+        b"[" * 200_000 + b"\n",
+    ],
+    ids=["text", "list", "gap", "time", "too deep to print", "too deep to parse"],
+)
 def test_corrupted_journal_is_rejected(tmp_path: Path, line: bytes) -> None:
     path = tmp_path / "a.jsonl"
     path.write_bytes(line)
