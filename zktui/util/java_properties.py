@@ -4,14 +4,16 @@ import re
 
 lazy from javaproperties.reading import loads
 
-from zktui.util.partial_import import preload_submodules
+from zktui.util.lazy_package import import_package
 
+_UNUSED_MODULES = ("javaproperties.propclass", "javaproperties.propfile", "javaproperties.xmlprops")
+"""They would load urllib.request and the XML parsers."""
 _INVALID_ESCAPE_PATTERN = re.compile(r"(?P<backslash>\\\\)|\\(?=u(?![0-9a-fA-F]{4}))")
 
 
 def parse_properties(text: str) -> dict[str, str]:
     """Return the settings as ZooKeeper reads them: the last value of a key wins, and values are trimmed."""
-    preload_submodules("javaproperties", ["reading"])  # The whole package also imports urllib.request and XML parsers.
+    import_package("javaproperties", lazy_modules=_UNUSED_MODULES)
     # Java refuses a file with an invalid \u escape. Its other settings are still worth reporting on.
     loadable = _INVALID_ESCAPE_PATTERN.sub(r"\g<backslash>", text)
     settings = loads(loadable)

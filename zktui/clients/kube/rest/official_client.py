@@ -16,10 +16,10 @@ from zktui.clients.kube.net.deadline import WriteDeadlineConnection
 from zktui.clients.kube.net.handshake import UpgradeConnection
 from zktui.clients.kube.net.proxy import Proxy
 from zktui.util import debug_log
-from zktui.util.partial_import import preload_submodules
+from zktui.util.lazy_package import import_package
 
 # kubernetes/__init__.py imports every subpackage, with pydantic, requests and oauthlib: 0.25 s at each start.
-preload_submodules("kubernetes", ["client.configuration", "client.rest"])
+import_package("kubernetes", lazy_modules=["kubernetes"])
 
 from kubernetes.client.configuration import Configuration  # noqa: E402
 from kubernetes.client.exceptions import ApiException  # noqa: E402

@@ -33,25 +33,12 @@ assert kubernetes.__version__ and kubernetes.config.load_kube_config
 assert kubernetes.client.Configuration is official_client.Configuration
 """
 
-REQUIRE_PACKAGE_INIT = """
-import sys
-
-class RequirePackageInit:
-    '''Simulates a release whose REST client loads only once kubernetes/__init__.py has started to run.'''
-
-    def find_spec(name, path, target=None):
-        if name == "kubernetes.client.rest" and "__version__" not in vars(sys.modules["kubernetes"]):
-            raise RuntimeError("not initialized")
-
-sys.meta_path.insert(0, RequirePackageInit)
-"""
-
 
 @pytest.mark.sweep(keep=1)
 @pytest.mark.parametrize(
     ("prelude", "loaded"),
-    [("", set()), (REQUIRE_PACKAGE_INIT, FULL_CLIENT_MODULES), ("import kubernetes", FULL_CLIENT_MODULES)],
-    ids=["submodules only", "fallback", "already imported"],
+    [("", set()), ("import kubernetes", FULL_CLIENT_MODULES)],
+    ids=["submodules only", "already imported"],
 )
 def test_client_works_with_every_import_method(server, tmp_path, prelude, loaded):
     command = [sys.executable, "-c", prelude + REQUEST_SCRIPT, server.write_kubeconfig(tmp_path)]
