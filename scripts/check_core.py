@@ -34,7 +34,7 @@ def main() -> int:
     errors = [
         f"{path}:{line}: `{construct}` in core, which does no I/O. Move this code to zktui/readers."
         for path in sorted(CORE.rglob("*.py"))
-        for line, construct in iter_violations(path.read_text(encoding="utf-8"))
+        for line, construct in iter_violations(path.read_text())
     ]
     sys.stderr.writelines(f"{error}\n" for error in errors)
     return 1 if errors else 0

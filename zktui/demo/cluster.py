@@ -69,9 +69,9 @@ def load_manifest() -> list[JsonObject]:
     """Load the objects of `manifests/zookeeper.yaml` from the installed package, or else from the checkout."""
     packaged = importlib.resources.files("zktui") / "manifests" / "zookeeper.yaml"
     if packaged.is_file():
-        text = packaged.read_text(encoding="utf-8")
+        text = packaged.read_text()
     else:
-        text = Path(__file__).parents[2].joinpath("manifests", "zookeeper.yaml").read_text(encoding="utf-8")
+        text = Path(__file__).parents[2].joinpath("manifests", "zookeeper.yaml").read_text()
     return [obj for obj in yaml.safe_load_all(text) if obj]
 
 

@@ -36,7 +36,7 @@ def save_lines(path: Path, lines: Iterable[LogLine]) -> int:
     """Write the lines to a new file with mode 0600, and return their number. Raises OSError, as when it exists."""
     count = 0
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    with os.fdopen(descriptor, "w", encoding="utf-8", errors="backslashreplace") as file:
+    with os.fdopen(descriptor, "w", errors="backslashreplace") as file:
         for line in lines:
             file.write(format_log_line(line) + "\n")
             count += 1

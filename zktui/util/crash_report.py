@@ -58,7 +58,7 @@ def _write_report(error: BaseException, state_dir: Path) -> str:
     try:
         state_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
         fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        with os.fdopen(fd, "w", encoding="utf-8", errors="backslashreplace") as file:
+        with os.fdopen(fd, "w", errors="backslashreplace") as file:
             file.write(header + redact_secrets("".join(traceback.format_exception(error))))
     except OSError as exc:
         return f"Cannot save the crash report in {sanitize(str(state_dir))}: {exc.strerror}."

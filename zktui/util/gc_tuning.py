@@ -5,7 +5,7 @@ import sys
 from contextlib import suppress
 lazy import ctypes
 
-# The allocations between collections. At Python's default of 700, imports trigger a hundred that free nothing.
+# The allocations between collections. At Python's default, imports trigger many that free nothing.
 STARTUP_THRESHOLD = 300_000
 FIRST_FRAME_THRESHOLD = 30_000
 RUNNING_THRESHOLD = 3_000

@@ -59,8 +59,8 @@ def read_manifest(filename: str) -> str:
     """Return a manifest's text from the installed package, or else from the checkout."""
     packaged = importlib.resources.files("zktui") / "manifests" / filename
     if packaged.is_file():
-        return packaged.read_text(encoding="utf-8")
-    return Path(__file__).parents[3].joinpath("manifests", filename).read_text(encoding="utf-8")
+        return packaged.read_text()
+    return Path(__file__).parents[3].joinpath("manifests", filename).read_text()
 
 
 def render_manifest(spec: DeploySpec) -> tuple[Unstructured, ...]:
