@@ -21,6 +21,7 @@ ADAPTERS = {
     "textual": "zktui.tui.support.textual_internals",
     "kazoo": "zktui.clients.zookeeper.protocol.kazoo_client",
     "textual_serve": "zktui.cli.web",
+    "argparse": "zktui.cli.arguments",
 }
 LIBRARIES = (*ADAPTERS, "rich")
 NAMED_TUPLE_API = {"_replace", "_asdict", "_fields", "_make"}

@@ -51,7 +51,7 @@ def _can_overwrite(text: str) -> bool:
     """Return whether the text is empty or is a demo cluster's kubeconfig."""
     try:
         config: Any = yaml.safe_load(text)
-    except yaml.YAMLError:
+    except yaml.YAMLError, ValueError, RecursionError:
         return False
     if not isinstance(config, dict):
         return config is None

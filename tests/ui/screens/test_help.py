@@ -14,9 +14,10 @@ from zktui.tui.maintenance.options import OptionRow
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.screens.help import MARK_LEGEND, build_sections, lay_out_columns
 from zktui.tui.screens.key_topics import GENERAL_TOPICS, OTHER_TOPIC, TASK_TOPICS, describe_keys
-from zktui.tui.support.text import measure_width, to_plain_text
+from zktui.tui.support.text import to_plain_text
 from zktui.tui.widgets.footer import KeyHint, build_key_hints, format_key
 from zktui.tui.widgets.prompt import Prompt
+from zktui.util.cells import measure_width
 
 WITHOUT_HELP = (ModalScreen, OptionRow, Input, Prompt)
 """In a dialog or a text field, ? does not open the help."""

@@ -3,8 +3,9 @@
 import pytest
 from rich.style import Style
 
-from zktui.tui.support.text import Span, fit_to_width, measure_width, sanitize, to_content, to_segments
+from zktui.tui.support.text import Span, fit_to_width, sanitize, to_content, to_segments
 from zktui.tui.support.theme import Tone
+from zktui.util.cells import measure_width
 
 STYLES = {tone: Style() for tone in Tone}
 

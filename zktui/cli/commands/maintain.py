@@ -5,6 +5,7 @@ from typing import Any
 
 from zktui.cli.arguments import (
     YES_HELP,
+    OptionContainer,
     Parser,
     add_global_flags,
     add_output_flag,
@@ -91,7 +92,7 @@ def add_flags(parser: Parser) -> None:
     drain_group.add_argument("--disable-eviction", action="store_true", help=argparse.SUPPRESS)
 
 
-def add_option(group: argparse._ActionsContainer, option: OptionSpec) -> None:  # pyright: ignore[reportPrivateUsage]
+def add_option(group: OptionContainer, option: OptionSpec) -> None:
     if option.kind is OptionKind.SWITCH:
         action = "store_false" if option.is_on_by_default else "store_true"
         group.add_argument(option.flag, dest=option.field, action=action, help=option.help)

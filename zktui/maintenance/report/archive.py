@@ -1,7 +1,6 @@
 """List past runs from their journals in the state directory. The files are untrusted and may be damaged."""
 
 import contextlib
-import os
 import stat
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -21,15 +20,16 @@ from zktui.maintenance.state.journal import (
     parse_line,
 )
 from zktui.maintenance.state.migrate import upgrade_journal
+from zktui.util.atomic_file import write_atomically
 from zktui.util.errors import UsageError
 from zktui.util.structs import replace
-from zktui.util.text import sanitize, summarize_names
+from zktui.util.text import format_size, sanitize, summarize_names
 
 STATUS_RUNNING = "running"
 """The status of a run that a process on this machine is executing."""
 STATUS_BROKEN = "broken"
 """The status of a run whose journal files contain no valid line."""
-MAX_JOURNAL_BYTES = 64_000_000
+MAX_JOURNAL_BYTES = 64 * 2**20
 """The most that is read of a journal, apart from its copies of the run's state, which grow with the number of nodes."""
 _STATE_EVENT_BYTES = 500
 """What an event counts for once its copy of the state is dropped."""
@@ -98,9 +98,10 @@ def save_report(journal: Path) -> str:
     report, problem = load_report(paths)
     if report is None:
         return problem
+    texts = {".md": to_markdown(report), ".report.jsonl": to_jsonl(report)}
     try:
-        _write_atomically(get_report_path(journal.parent, run_id, ".md"), to_markdown(report))
-        _write_atomically(get_report_path(journal.parent, run_id, ".report.jsonl"), to_jsonl(report))
+        for suffix, text in texts.items():
+            write_atomically(get_report_path(journal.parent, run_id, suffix), text.encode(errors="surrogateescape"))
     except OSError as error:
         return f"Cannot write the run's report: {error.strerror}."
     return ""
@@ -123,14 +124,6 @@ def record_uncordon(paths: Sequence[Path], node: str, timestamp: float) -> None:
         )
         append_after_end(paths[-1], event)
         save_report(paths[-1])
-
-
-def _write_atomically(path: Path, text: str) -> None:
-    temp_path = path.with_name(f".{path.name}.new")
-    fd = os.open(temp_path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    with os.fdopen(fd, "w", encoding="utf-8", errors="surrogateescape") as file:
-        file.write(text)
-    temp_path.replace(path)
 
 
 def load_report(paths: Sequence[Path]) -> tuple[RunReport | None, str]:
@@ -170,7 +163,7 @@ def _parse_events(lines: Iterable[bytes]) -> tuple[list[JournalEvent], str]:
     last_state: tuple[int, int] | None = None  # the index and line length of the latest event with the run's state
     for number, line in enumerate(lines, 1):
         if size + len(line) > MAX_JOURNAL_BYTES:
-            return [], f"is too large to read (over {MAX_JOURNAL_BYTES // 1_000_000} MB)"
+            return [], f"is too large to read (over {format_size(MAX_JOURNAL_BYTES)})"
         if not line.endswith(b"\n"):
             break
 

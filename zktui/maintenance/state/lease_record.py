@@ -39,6 +39,7 @@ from zktui.maintenance.state.migrate import RECORD_VERSION, upgrade_record
 from zktui.maintenance.state.run_state import MachineState
 from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
 from zktui.util.structs import replace
+from zktui.util.text import format_size
 
 MAX_RECORD_BYTES = 200_000
 MAX_RECORDED_UNPLANNED = 20
@@ -329,8 +330,8 @@ def find_record_size_error(text: str, node_count: int) -> str:
     if size <= MAX_RECORD_BYTES:
         return ""
     return (
-        f"the state of {node_count} nodes needs {size // 1000} kB, and the limit of a Lease is "
-        f"{MAX_RECORD_BYTES // 1000} kB"
+        f"the state of {node_count} nodes needs {format_size(size)}, and the limit of a Lease is "
+        f"{format_size(MAX_RECORD_BYTES)}"
     )
 
 

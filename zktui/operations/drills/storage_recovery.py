@@ -6,18 +6,24 @@ ready for kubectl), BY-HAND.txt, drill.json (for zktui), the journal, and `over`
 
 import contextlib
 import itertools
-import json
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator
 from pathlib import Path
-from typing import cast
 
 from msgspec import Struct
 
 from zktui.core.advice import command_hints
 from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import DEMO_CONTEXTS, ClusterContext
-from zktui.core.kube.unstructured import Unstructured, dump_json, get_bool, get_mapping, get_nested, get_text
+from zktui.core.kube.unstructured import (
+    Unstructured,
+    dump_json,
+    get_bool,
+    get_mapping,
+    get_strings,
+    get_text,
+    parse_object,
+)
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import JournalKind
 from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
@@ -197,19 +203,13 @@ def _read_recovery(folder: Path) -> DrillRecovery | None:
     if (folder / FINISHED_FILE).exists():
         return None
     try:
-        record = _read_json_object(folder / RECORD_FILE)
-        manifest = _read_json_object(folder / MANIFEST_FILE)
-    except OSError, ValueError:
+        record = parse_object(read_regular_file(folder / RECORD_FILE))
+        manifest = parse_object(read_regular_file(folder / MANIFEST_FILE))
+    except OSError:
+        return None
+    if not record or not manifest:
         return None
 
     fields = {key: get_text(record, key) for key in ("namespace", "name", "uid", "path", "data", "container", "server")}
-    kubectl = get_nested(record, "kubectl")
-    prefix = tuple(str(arg) for arg in cast("Sequence[object]", kubectl)) if isinstance(kubectl, list) else ("kubectl",)
+    prefix = get_strings(record, "kubectl") or ("kubectl",)
     return DrillRecovery(folder, **fields, kubectl=prefix, applied=get_bool(record, "applied"), manifest=manifest)
-
-
-def _read_json_object(path: Path) -> Unstructured:
-    document: object = json.loads(read_regular_file(path).decode())
-    if not isinstance(document, Mapping):
-        raise ValueError("not an object")
-    return cast("Unstructured", document)

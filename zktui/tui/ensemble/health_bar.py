@@ -5,10 +5,11 @@ from textual.content import Content
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.styles import get_quorum_style
 from zktui.tui.support.app_access import NO_NAMES
-from zktui.tui.support.text import Span, measure_width, sanitize
+from zktui.tui.support.text import Span, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.document import STYLE_TONES
 from zktui.tui.widgets.status_line import PART_GAP, StatusLine, StatusPart, layout_line
+from zktui.util.cells import measure_width
 from zktui.util.short_names import ShortNames
 
 MAX_NAME_WIDTH = 32

@@ -29,13 +29,14 @@ from zktui.tui.ensemble.load_format import (
     format_rate,
 )
 from zktui.tui.ensemble.pdb import build_tolerance_span, find_budget_problem
-from zktui.tui.support.text import Span, measure_width
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.document import STYLE_TONES
 from zktui.tui.widgets.pane import SECONDARY_FILTER, GridPane
 from zktui.tui.widgets.status_line import StatusBar, StatusLine, StatusPart
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
+from zktui.util.cells import measure_width
 from zktui.util.short_names import COMPACT_WIDTH
 from zktui.util.text import format_age
 

@@ -18,10 +18,11 @@ from zktui.logs.query import SearchQuery
 from zktui.logs.sort_keys import KeyedLine, stamp_sort_key
 from zktui.tui.logs.line_renderer import LineRenderer, TimestampFormat
 from zktui.tui.support.app_access import get_short_names
-from zktui.tui.support.text import measure_width, sanitize
+from zktui.tui.support.text import sanitize
 from zktui.tui.support.theme import DARK_MEMBER_COLORS, LIGHT_MEMBER_COLORS, Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.line_view import VirtualLineView
+from zktui.util.cells import measure_width
 from zktui.util.concurrency import spawn_task
 from zktui.util.structs import replace, takes_fields_of
 from zktui.util.text import format_count

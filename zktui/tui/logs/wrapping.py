@@ -6,7 +6,7 @@ from rich.cells import chop_cells
 from rich.segment import Segment
 from textual.strip import Strip
 
-from zktui.tui.support.text import measure_width
+from zktui.util.cells import measure_width
 
 MAX_CHARS_PER_CELL = 4
 """Allows for combining characters, which take no cell."""

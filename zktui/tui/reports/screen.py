@@ -20,7 +20,7 @@ from zktui.maintenance.state.journal_metadata import parse_context
 from zktui.maintenance.state.lease import parse_holder
 from zktui.session import Session
 from zktui.tui.support.app_access import NO_NAMES, get_short_names
-from zktui.tui.support.text import Span, measure_width
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.columns import Column
@@ -29,6 +29,7 @@ from zktui.tui.widgets.footer import SECONDARY, KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
+from zktui.util.cells import measure_width
 from zktui.util.document import WARNING, Paragraph, build_section
 from zktui.util.short_names import COMPACT_WIDTH, ShortNames
 from zktui.util.text import format_duration, format_path

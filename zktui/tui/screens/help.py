@@ -13,12 +13,13 @@ from textual.screen import ModalScreen
 from textual.strip import Strip
 
 from zktui.tui.screens.key_topics import describe_keys
-from zktui.tui.support.text import Span, fit_to_width, measure_width, to_segments
+from zktui.tui.support.text import Span, fit_to_width, to_segments
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar, KeyHint, format_key
 from zktui.tui.widgets.line_view import LineView
 from zktui.tui.widgets.page import SCROLL_BINDINGS
+from zktui.util.cells import measure_width
 
 MIN_COLUMN_WIDTH = 39
 """Two columns fit into 80 cells, and three into 120."""

@@ -7,8 +7,9 @@ from textual.content import Content
 from textual.message import Message
 from textual.widget import Widget
 
-from zktui.tui.support.text import Span, measure_width, to_content
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
+from zktui.util.cells import measure_width
 
 
 class PaneTabs(Widget):

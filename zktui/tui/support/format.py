@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from zktui.tui.support.text import Align, Span, measure_width, sanitize
+from zktui.tui.support.text import Align, Span, sanitize
+from zktui.util.cells import measure_width
 
 LEADER_MARK = "★"
 OK_MARK = "✓"

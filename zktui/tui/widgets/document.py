@@ -1,9 +1,10 @@
 """Renders a document as the rows of a page."""
 
 from zktui.tui.support.format import LEADER_MARK
-from zktui.tui.support.text import Span, fit_to_width, measure_width, sanitize
+from zktui.tui.support.text import Span, fit_to_width, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row, build_table_rows
+from zktui.util.cells import measure_width
 from zktui.util.document import Block, Command, Document, Fields, Hint, Paragraph, Table, Text, TextStyle, split_text
 
 STYLE_TONES = {

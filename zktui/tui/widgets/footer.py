@@ -12,8 +12,9 @@ from textual.signal import Signal
 from textual.widget import Widget
 
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.text import Span, measure_width, to_content
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
+from zktui.util.cells import measure_width
 from zktui.util.structs import replace
 
 KEY_LABELS = {

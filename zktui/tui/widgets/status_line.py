@@ -7,7 +7,8 @@ from textual.content import Content
 from textual.widget import Widget
 
 from zktui.tui.support.app_access import NO_NAMES, get_short_names
-from zktui.tui.support.text import Span, fit_spans, measure_width, sanitize, shorten_names, to_content
+from zktui.tui.support.text import Span, fit_spans, sanitize, shorten_names, to_content
+from zktui.util.cells import measure_width
 from zktui.util.short_names import ShortNames
 from zktui.util.structs import replace
 

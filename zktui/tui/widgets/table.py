@@ -20,7 +20,6 @@ from zktui.tui.support.text import (
     fit_spans,
     fit_to_width,
     matches_filter,
-    measure_width,
     sanitize,
     to_plain_text,
     to_segments,
@@ -28,6 +27,7 @@ from zktui.tui.support.text import (
 from zktui.tui.widgets.columns import Column, PlacedColumn, fill_width, layout_columns
 from zktui.tui.widgets.footer import SECONDARY
 from zktui.tui.widgets.line_view import LineView
+from zktui.util.cells import measure_width
 from zktui.util.short_names import ShortNames
 
 SortKey = tuple[int, float, str]

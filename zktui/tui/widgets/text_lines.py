@@ -7,10 +7,11 @@ from rich.segment import Segment
 from textual.binding import BindingType
 from textual.message import Message
 
-from zktui.tui.support.text import matches_filter, measure_width, sanitize
+from zktui.tui.support.text import matches_filter, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import VirtualLineView
 from zktui.tui.widgets.page import SCROLL_BINDINGS
+from zktui.util.cells import measure_width
 
 SIDEWAYS_STEP = 20
 """The cells that one key scrolls to the left or right."""

@@ -13,7 +13,7 @@ from zktui.core.interfaces import BrowserError, Znode
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.session import Session
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.text import Span, elide_middle, measure_width, sanitize
+from zktui.tui.support.text import Span, elide_middle, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import SECONDARY
@@ -23,6 +23,7 @@ from zktui.tui.znodes.bookmarks import NavigationHistory
 from zktui.tui.znodes.controller import BrowserController
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.value import ValuePane
+from zktui.util.cells import measure_width
 from zktui.znodes.owners import OwnerResolver
 from zktui.znodes.paths import get_parent_path, normalize_path
 from zktui.znodes.reader import ZnodeReader

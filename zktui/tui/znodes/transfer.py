@@ -87,7 +87,7 @@ class SubtreeEditor(ZnodeEditor):
                 side = parse_side(other)
                 if side is None:
                     file = _expand_path(other.removeprefix("file:")).absolute()
-                    theirs = stack.enter_context(load_export(str(file)))
+                    theirs = stack.enter_context(load_export(str(file), progress.stop))
                 else:
                     other_name, other_path = side
                     other_client = stack.enter_context(closing(open_other(other_name))) if other_name else client

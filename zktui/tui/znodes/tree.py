@@ -11,10 +11,11 @@ from textual.binding import Binding, BindingType
 from textual.message import Message
 
 from zktui.core.zookeeper.types import Stat
-from zktui.tui.support.text import elide_middle, measure_width, sanitize
+from zktui.tui.support.text import elide_middle, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import VirtualLineView
 from zktui.tui.znodes.value import CHANGE_MARK
+from zktui.util.cells import measure_width
 from zktui.util.text import format_size
 from zktui.znodes.formats.render import format_owner
 from zktui.znodes.paths import get_basename, get_parent_path

@@ -19,10 +19,11 @@ from textual.widgets import Static
 
 from zktui.core.interfaces import BrowserError, Znode
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.text import Span, elide_middle, fit_to_width, measure_width, sanitize, to_content
+from zktui.tui.support.text import Span, elide_middle, fit_to_width, sanitize, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import VirtualLineView
 from zktui.tui.widgets.pane import Pane
+from zktui.util.cells import measure_width
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.text import format_size
 from zktui.znodes.formats.detect import is_plain_text

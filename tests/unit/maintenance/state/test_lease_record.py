@@ -147,7 +147,7 @@ def test_plan_too_large_for_lease_is_rejected_before_start() -> None:
 
     assert find_plan_size_error(make_planned_state(4, 110)) == ""
     assert find_plan_size_error(make_planned_state(300, 250)) == ""
-    assert "200 kB" in find_plan_size_error(make_planned_state(2000, 10))
+    assert "195 KiB" in find_plan_size_error(make_planned_state(2000, 10))
 
 
 def test_record_stays_small_throughout_run() -> None:

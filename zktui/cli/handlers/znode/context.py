@@ -12,7 +12,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
-from zktui.cli.handlers.output import warn
+from zktui.cli.handlers.output import show_activity, warn
 from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.cli.handlers.znode.output import OutputWriter
 from zktui.core.advice import command_hints
@@ -133,13 +133,11 @@ class CommandContext:
     def _show_progress(self, progress: Progress, verb: str) -> None:
         self.out.flush()
         now = time.monotonic()
-        if not sys.stderr.isatty() or terminal.is_plain():
-            return
         if verb == "read" and sys.stdout.isatty():
             return  # the line would mix with the results
         if now - max(self._progress_shown_at, self._started_at + 1.0) >= _PROGRESS_INTERVAL:
             self._progress_shown_at = now
-            terminal.write_stderr(f"\r\x1b[K{progress.znode_count:,} {verb}  {sanitize(progress.last_path)[:60]}")
+            show_activity(f"{progress.znode_count:,} {verb}  {progress.last_path}")
 
     def confirm(self, question: str, yes: bool, answer: str) -> bool:
         """Return whether the user typed exactly `answer`. `yes` skips the prompt."""
@@ -164,9 +162,7 @@ class CommandContext:
 
     def clear_progress(self) -> None:
         """Erase the progress line."""
-        if self._progress_shown_at:
-            terminal.write_stderr("\r\x1b[K")
-            self._progress_shown_at = 0.0
+        terminal.erase_status()
 
     def close(self) -> None:
         self.clear_progress()

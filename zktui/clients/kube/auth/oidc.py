@@ -110,7 +110,7 @@ def _parse_expiry(token: str, user_label: str) -> float:
         padding = "=" * (-len(claims) % 4)
         payload = json.loads(base64.urlsafe_b64decode(claims + padding))
         return float(payload["exp"])
-    except ValueError, KeyError, TypeError, OverflowError:
+    except ValueError, KeyError, TypeError, OverflowError, RecursionError:
         reason = f"The id-token of {user_label} is not a valid JWT with an exp claim."
         raise CredentialsRejectedError(reason, _LOGIN_HINT) from None
 
