@@ -226,107 +226,18 @@ def test_journal(file):
             assert context_to_json(parse_context(event.data)) == event.data["place"]
 
 
-def locate_saved_report(release, run, name):
-    runs = release / STATE / "runs"
-    return pytest.param(runs, run, runs / run, id=f"{release.name}-{name}")
+def find_journals(report):
+    """Return the folder with the journals from which the report was made."""
+    if report.parent.name == "printed":
+        return report.parents[1] / f"state-{report.name}/zktui/runs"
+    return V1_JOURNALS if report.parent.name == "v1" else report.parent
 
 
-def locate_printed_report(release, run, name):
-    runs = release / f"state-{name}/zktui/runs"
-    return pytest.param(runs, run, release / "printed" / name, id=f"{release.name}-{name}")
-
-
-@pytest.mark.parametrize(
-    ("journals", "run", "report"),
-    [
-        pytest.param(V1_JOURNALS, "20261217-213833-4f71", STORED / "v1/20261217-213833-4f71", id="v1"),
-        locate_saved_report(V0_1, "20261225-224003-feaa", "finished"),
-        locate_saved_report(V0_1, "20261225-224025-eac9", "resumed"),
-        locate_printed_report(V0_1, "20261225-224025-eac9", "unfinished"),
-        locate_saved_report(V0_2, "20261227-131930-dfc5", "finished"),
-        locate_saved_report(V0_2, "20261227-132002-1f8f", "resumed"),
-        locate_saved_report(V0_2, "20261227-132100-d875", "exec-resumed"),
-        locate_saved_report(V0_2, "20261227-132155-fc00", "exec-aborted"),
-        locate_printed_report(V0_2, "20261227-132002-1f8f", "unfinished"),
-        locate_printed_report(V0_2, "20261227-132100-d875", "exec-killed"),
-        locate_printed_report(V0_2, "20261227-132155-fc00", "exec-failed"),
-        locate_printed_report(V0_2, "20261227-132229-d238", "exec-stopped"),
-        locate_saved_report(V0_3, "20261229-183034-e3d3", "finished"),
-        locate_saved_report(V0_3, "20261229-183103-2d55", "resumed"),
-        locate_saved_report(V0_3, "20261229-183147-4bdf", "exec-resumed"),
-        locate_saved_report(V0_3, "20261229-183226-2c21", "exec-aborted"),
-        locate_saved_report(V0_3, "20261229-183326-8602", "checks-resumed"),
-        locate_printed_report(V0_3, "20261229-183103-2d55", "unfinished"),
-        locate_printed_report(V0_3, "20261229-183147-4bdf", "exec-killed"),
-        locate_printed_report(V0_3, "20261229-183226-2c21", "exec-failed"),
-        locate_printed_report(V0_3, "20261229-183249-3fc6", "exec-stopped"),
-        locate_printed_report(V0_3, "20261229-183326-8602", "checks-killed"),
-        locate_saved_report(V0_4, "20261231-164219-c2c2", "finished"),
-        locate_saved_report(V0_4, "20261231-164249-fa0b", "resumed"),
-        locate_saved_report(V0_4, "20261231-164324-ce0d", "exec-resumed"),
-        locate_saved_report(V0_4, "20261231-164354-71a1", "exec-aborted"),
-        locate_saved_report(V0_4, "20261231-164447-b321", "checks-resumed"),
-        locate_printed_report(V0_4, "20261231-164249-fa0b", "unfinished"),
-        locate_printed_report(V0_4, "20261231-164324-ce0d", "exec-killed"),
-        locate_printed_report(V0_4, "20261231-164354-71a1", "exec-failed"),
-        locate_printed_report(V0_4, "20261231-164418-cca4", "exec-stopped"),
-        locate_printed_report(V0_4, "20261231-164447-b321", "checks-killed"),
-        locate_saved_report(V0_5, "20270102-001951-9766", "finished"),
-        locate_saved_report(V0_5, "20270102-002027-0950", "resumed"),
-        locate_saved_report(V0_5, "20270102-002106-b34a", "exec-resumed"),
-        locate_saved_report(V0_5, "20270102-002144-195e", "exec-aborted"),
-        locate_saved_report(V0_5, "20270102-002250-8315", "checks-resumed"),
-        locate_saved_report(V0_5, "20270102-002329-d645", "agents-resumed"),
-        locate_saved_report(V0_5, "20270102-002430-4167", "batch-resumed"),
-        locate_saved_report(V0_5, "20270102-002809-edb3", "replace-resumed"),
-        locate_printed_report(V0_5, "20270102-002027-0950", "unfinished"),
-        locate_printed_report(V0_5, "20270102-002106-b34a", "exec-killed"),
-        locate_printed_report(V0_5, "20270102-002144-195e", "exec-failed"),
-        locate_printed_report(V0_5, "20270102-002214-cba6", "exec-stopped"),
-        locate_printed_report(V0_5, "20270102-002250-8315", "checks-killed"),
-        locate_printed_report(V0_5, "20270102-002329-d645", "agents-killed"),
-        locate_printed_report(V0_5, "20270102-002430-4167", "batch-killed"),
-        locate_printed_report(V0_5, "20270102-002809-edb3", "replace-killed"),
-        locate_saved_report(V0_6, "20270104-153008-44e1", "leader"),
-        locate_saved_report(V0_6, "20270104-153037-ae98", "finished"),
-        locate_saved_report(V0_6, "20270104-153106-ec06", "resumed"),
-        locate_saved_report(V0_6, "20270104-153136-ade5", "exec-resumed"),
-        locate_saved_report(V0_6, "20270104-153203-4e76", "exec-aborted"),
-        locate_saved_report(V0_6, "20270104-153250-dd16", "checks-resumed"),
-        locate_saved_report(V0_6, "20270104-153320-0118", "agents-resumed"),
-        locate_saved_report(V0_6, "20270104-153411-7e65", "batch-resumed"),
-        locate_saved_report(V0_6, "20270104-153700-cc17", "replace-resumed"),
-        locate_printed_report(V0_6, "20270104-153106-ec06", "unfinished"),
-        locate_printed_report(V0_6, "20270104-153136-ade5", "exec-killed"),
-        locate_printed_report(V0_6, "20270104-153203-4e76", "exec-failed"),
-        locate_printed_report(V0_6, "20270104-153223-ef1f", "exec-stopped"),
-        locate_printed_report(V0_6, "20270104-153250-dd16", "checks-killed"),
-        locate_printed_report(V0_6, "20270104-153320-0118", "agents-killed"),
-        locate_printed_report(V0_6, "20270104-153411-7e65", "batch-killed"),
-        locate_printed_report(V0_6, "20270104-153700-cc17", "replace-killed"),
-        locate_saved_report(V0_7, "20270109-100451-076f", "leader"),
-        locate_saved_report(V0_7, "20270109-100521-12aa", "finished"),
-        locate_saved_report(V0_7, "20270109-100551-bfbe", "resumed"),
-        locate_saved_report(V0_7, "20270109-100624-11f3", "exec-resumed"),
-        locate_saved_report(V0_7, "20270109-100653-8e38", "exec-aborted"),
-        locate_saved_report(V0_7, "20270109-100746-1c3e", "checks-resumed"),
-        locate_saved_report(V0_7, "20270109-100818-20dc", "agents-resumed"),
-        locate_saved_report(V0_7, "20270109-100913-1ceb", "batch-resumed"),
-        locate_saved_report(V0_7, "20270109-101302-2a1a", "new-node-resumed"),
-        locate_saved_report(V0_7, "20270109-101330-cc37", "replace-resumed"),
-        locate_printed_report(V0_7, "20270109-100551-bfbe", "unfinished"),
-        locate_printed_report(V0_7, "20270109-100624-11f3", "exec-killed"),
-        locate_printed_report(V0_7, "20270109-100653-8e38", "exec-failed"),
-        locate_printed_report(V0_7, "20270109-100716-1a5a", "exec-stopped"),
-        locate_printed_report(V0_7, "20270109-100746-1c3e", "checks-killed"),
-        locate_printed_report(V0_7, "20270109-100818-20dc", "agents-killed"),
-        locate_printed_report(V0_7, "20270109-100913-1ceb", "batch-killed"),
-        locate_printed_report(V0_7, "20270109-101302-2a1a", "new-node-killed"),
-        locate_printed_report(V0_7, "20270109-101330-cc37", "replace-killed"),
-    ],
-)
-def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsys):
-    shutil.copytree(journals, tmp_path / "runs")
+@for_each_file(STORED.rglob("*.report.jsonl"), 102)
+def test_journal_reproduces_stored_report(file, tmp_path, capsys):
+    report = file.with_name(file.name.removesuffix(".report.jsonl"))
+    run = load(file)[0]["run"]
+    shutil.copytree(find_journals(report), tmp_path / "runs")
 
     def print_report(output):
         show_runs(tmp_path, RunsRequest(run, output))
@@ -335,7 +246,7 @@ def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsy
     def mask_notes(lines):
         return [{key: None if key == "notes" else value for key, value in line.items()} for line in lines]
 
-    stored = mask_notes(load(report.with_suffix(".report.jsonl")))
+    stored = mask_notes(load(file))
     actual = mask_notes(parse_documents(print_report("jsonl")))
     kinds = {line["kind"] for line in stored}
     assert_is_kept([line for line in actual if line["kind"] in kinds], stored)

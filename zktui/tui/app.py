@@ -487,4 +487,4 @@ def resolve_initial_theme(settings: Settings, config: UserConfig, available: Col
 def _save_theme(session: Session, name: str) -> None:
     with suppress(OSError):
         session.settings.state_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
-        (session.settings.state_dir / THEME_FILE).write_text(f"{name}\n{session.config.screen.theme}", "utf-8")
+        (session.settings.state_dir / THEME_FILE).write_text(f"{name}\n{session.config.screen.theme}")

@@ -256,7 +256,8 @@ def _encode_tracker(tracker: ReplacementTracker) -> StoredTracker:
 
 def _encode_options(options: Options) -> StoredOptions:
     """Encode the options. msgspec omits a default only if it is the same object, so equal values are not passed."""
-    values = asdict(options) | {"hold": astuple(options.hold), "exec": options.exec is not None}
+    values = asdict(options)
+    values.update(hold=astuple(options.hold), exec=options.exec is not None)
     defaults = asdict(StoredOptions())
     return StoredOptions(**{name: value for name, value in values.items() if value != defaults[name]})
 
@@ -393,7 +394,8 @@ def _decode_run(stored: StoredRun) -> LeaseRecord:
 
 def _decode_options(stored: StoredOptions) -> Options:
     """Decode the options, with an empty command."""
-    values = asdict(stored) | {"hold": Hold(*stored.hold), "exec": ExecCommand() if stored.exec else None}
+    values = asdict(stored)
+    values.update(hold=Hold(*stored.hold), exec=ExecCommand() if stored.exec else None)
     return Options(**values)
 
 

@@ -128,7 +128,7 @@ def _add_last_poll(events: list[JournalEvent]) -> None:
     match get_items(quorum.data, "reading"):
         case [_, int() | float() as read_at]:
             polled_at = read_at + (renewal.timestamp - quorum.timestamp) - EVIDENCE_MAX_AGE
-            data = {**renewal.data, "polled": [polled_at, polled_at]}
+            data: dict[str, JsonValue] = {**renewal.data, "polled": [polled_at, polled_at]}
             events[last_indexes[JournalKind.RENEW]] = replace(renewal, data=data)
         case _:
             pass
