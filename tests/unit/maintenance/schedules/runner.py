@@ -218,6 +218,7 @@ class Schedule:
             grace_period=rng.choice((None, None, 1)),
             skip_wait_for_delete_timeout=rng.choice((0, 0, 3)),
             spare=rng.choice((None, None, 0)),
+            yes=rng.random() < 0.6,
             keep_node=rng.choices((True, None, False), weights=(3, 6, 1))[0],
             pod_selector="app!=web" if rng.random() < 0.05 else "",
         )

@@ -219,7 +219,7 @@ DETECTING_SEEDS = {
     "replaced node": 61,
     "cordon owner": 44,
     "leftovers at end": 2,
-    "leftovers after journal failure": 4,
+    "leftovers after journal failure": 0,
 }
 """The seed that is tried first for each mutation."""
 
