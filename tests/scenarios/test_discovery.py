@@ -71,7 +71,7 @@ def test_config_file_overrides_detection(
         f"zookeeper = {is_zookeeper}\n"
         for name, context, is_zookeeper in rules
     ]
-    file.write_text("\n".join([entries[0], "[[workload]]\nname = oops\n", *entries[1:]]))
+    file.write_text("\n".join([entries[0], "[[workload]]\nname = 7\n", *entries[1:]]))
     result = cluster.zktui("-n", namespace, "status", "--explain", "-o", "json", XDG_CONFIG_HOME=str(tmp_path))
     assert [ensemble["name"] for ensemble in result.json()["ensembles"]] == ["web"]
     reasons = {workload["name"]: workload["why"] for workload in result.json()["workloads"]}
@@ -80,5 +80,5 @@ def test_config_file_overrides_detection(
         "coordination": [f"{file} line 14: zookeeper = false"],
     }
     (error,) = result.err.splitlines()
-    assert error.startswith(f"zktui: {file} line 8: Invalid value")
+    assert error.startswith(f"zktui: {file} line 8: [[workload]] needs a name")
     assert list_ensembles(cluster, "-n", namespace) == [(namespace, "coordination")], "no overrides without the file"

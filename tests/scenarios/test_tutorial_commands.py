@@ -76,7 +76,8 @@ def test_storage_checks_match_tutorial_commands(cluster: ScenarioCluster, checks
     for pod, row in zip(MEMBERS, sorted(claims), strict=True):
         assert get_evidence(checks, "storage.claims")[pod].startswith(f"PVC {row}")
         total = exec_in_pod(cluster, pod, "df", "-Pk", "/var/lib/zookeeper").splitlines()[-1].split()[1]
-        assert f" of {int(total) / 1048576:.1f} GiB used (" in get_evidence(checks, "storage.room")[pod]
+        gibibytes = f"{int(total) / 1048576:,.1f}".removesuffix(".0")
+        assert f" of {gibibytes} GiB used (" in get_evidence(checks, "storage.room")[pod]
         assert get_evidence(checks, "storage.room")[pod].endswith(" free")
         listing = exec_in_pod(cluster, pod, "ls", "-l", "/var/lib/zookeeper/data/version-2")
         snapshots = len(re.findall(r"snapshot\.[0-9a-f]+$", listing, re.MULTILINE))

@@ -2,7 +2,7 @@
 
 import os
 import signal
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -88,7 +88,9 @@ def test_node_switched_off_during_hold_stays_cordoned(cluster, api):
             waiting = [event["time"] for event in read_events() if f"heartbeat from {spare}" in event["text"]]
             return waiting and read_events()[-1]["time"] - waiting[0] > 12
 
-        with switch_off_node(cluster, spare):
+        with ExitStack() as outage:
+            with suspend_process(process.pid):  # On a busy machine, the hold could end before the node is off.
+                outage.enter_context(switch_off_node(cluster, spare))
             wait_for("the run to wait for the node", has_waited_out_a_heartbeat)
             assert read_nodes(cluster)[spare]["unschedulable"]
             assert not [event for event in read_events() if event["kind"] in ("uncordon", "verified", "evict")]
