@@ -16,6 +16,8 @@ from zktui.util.text import parse_timestamp
 Unstructured = Mapping[str, object]
 """A JSON object."""
 MAX_DEPTH = 100
+MAX_EPOCH_SECONDS = 1e11
+"""The latest time that every platform can still turn into a date."""
 
 
 def get_nested(document: object, *path: str | int) -> object | None:
@@ -53,6 +55,12 @@ def get_float(document: object, *path: str | int) -> float:
     """Return the finite number at the path, or 0.0 if there is none."""
     value = get_nested(document, *path)
     return float(value) if isinstance(value, int | float) and math.isfinite(value) else 0.0
+
+
+def get_epoch_seconds(document: object, *path: str | int) -> float:
+    """Return the number at the path, or 0.0 if there is none that can be shown as a date."""
+    seconds = get_float(document, *path)
+    return seconds if 0 <= seconds < MAX_EPOCH_SECONDS else 0.0
 
 
 def get_int(document: object, *path: str | int) -> int | None:

@@ -6,7 +6,14 @@ from typing import Any
 
 from msgspec import Struct
 
-from zktui.core.kube.unstructured import Unstructured, get_bool, get_float, get_int, get_objects, get_string
+from zktui.core.kube.unstructured import (
+    Unstructured,
+    get_bool,
+    get_epoch_seconds,
+    get_int,
+    get_objects,
+    get_string,
+)
 from zktui.util.text import format_count
 
 JSON_KEY = "clientSessions"
@@ -153,7 +160,7 @@ class SessionCount(Struct, frozen=True):
                 step=get_string(step, "step"),
                 subject=get_string(step, "subject"),
                 count=count,
-                timestamp=get_float(step, "time"),
+                timestamp=get_epoch_seconds(step, "time"),
             )
             steps.append(expiries)
 

@@ -9,7 +9,14 @@ from msgspec import Struct
 
 from zktui.core.advice.crowding import CrowdedNode
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
-from zktui.core.kube.unstructured import Unstructured, get_float, get_objects, get_string, get_strings
+from zktui.core.kube.unstructured import (
+    Unstructured,
+    get_epoch_seconds,
+    get_float,
+    get_objects,
+    get_string,
+    get_strings,
+)
 from zktui.maintenance.model.outcome import MAX_LISTED_NODES, RunOutcome
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue, RunStatus
 from zktui.maintenance.report.blind_spots import (
@@ -437,7 +444,7 @@ def _parse_session(document: Unstructured) -> ProbeSession:
 
 def _parse_gap(document: Unstructured) -> ProbeGap:
     return ProbeGap(
-        timestamp=get_float(document, "wall"),
+        timestamp=get_epoch_seconds(document, "wall"),
         seconds=get_float(document, "seconds"),
         session=get_string(document, "session"),
         lost_member=get_string(document, "lost"),

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import NamedTuple, cast
 
 from zktui.core.advice import command_hints
-from zktui.core.kube.unstructured import dump_json, parse_object
+from zktui.core.kube.unstructured import MAX_EPOCH_SECONDS, dump_json, parse_object
 from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
 from zktui.maintenance.state.migrate import JOURNAL_VERSION, upgrade_journal
@@ -24,8 +24,6 @@ from zktui.util.structs import replace
 MAX_JOURNAL_LINE_BYTES = 64 << 20
 MAX_JOURNAL_LINES = 2_000_000
 """A journal has no limit in bytes, because its copies of the run's state grow with the number of nodes."""
-_MAX_TIMESTAMP = 1e11
-"""Seconds since the epoch that every platform can still turn into a date."""
 _KINDS = {kind.value: kind for kind in JournalKind}
 JOURNAL_ERROR_HINT = (
     "zktui makes no changes without a journal. Free disk space, or set XDG_STATE_HOME to a writable directory."
@@ -168,7 +166,7 @@ def parse_line(line: bytes) -> JournalEvent:
     text = fields.get("text")
     if not isinstance(seq, int) or not isinstance(timestamp, int | float):
         raise ValueError("not an event with seq and time")
-    if not 0 <= timestamp < _MAX_TIMESTAMP:
+    if not 0 <= timestamp < MAX_EPOCH_SECONDS:
         raise ValueError("time out of range")
     if not isinstance(kind, str) or not isinstance(text, str):
         raise ValueError("missing kind or text")

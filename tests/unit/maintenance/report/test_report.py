@@ -208,6 +208,13 @@ def test_copies_of_the_state_do_not_count_toward_the_size_limit(
     assert not events and "too large" in problem
 
 
+@pytest.mark.parametrize("time", [-1e18, 1e300, float("nan")])
+def test_probe_gap_at_an_impossible_time_is_still_reported(time) -> None:
+    gap = {"wall": time, "seconds": 7.5, "session": "zk-0"}
+    probe = {"sessions": [{"home": "zk-0", "operations": 1}], "gaps": [gap]}
+    assert "7.5s" in to_markdown(build_report([make_event(1, "proof", probe=probe)]))
+
+
 def test_salvage_stops_at_out_of_order_line(tmp_path: Path) -> None:
     path = write_journal(tmp_path, "20260101-000000-aaaa.jsonl", *DONE_EVENTS)
     rows = path.read_bytes().splitlines(keepends=True)

@@ -2,6 +2,7 @@
 
 import asyncio
 
+import msgspec
 import pytest
 from aiohttp import web
 
@@ -15,6 +16,7 @@ from tests.unit.clients.kube.apiserver import (
     respond_with,
 )
 from tests.unit.clients.kube.conftest import ConnectionFactory
+from zktui.clients.kube.api.dynamic_client import decode_document
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.api_resources import ApiResource
 
@@ -165,3 +167,12 @@ async def test_object_name_is_escaped_in_path(server: FakeApiServer, make_connec
     assert isinstance(reply, Rejection)
     assert server.received[0].raw_path.startswith(f"{STATEFULSETS_PATH}/")
     assert dict(server.received[0].query) == {}
+
+
+def test_object_that_is_too_deep_to_walk_is_refused():
+    def nest(levels):
+        return b'{"a":' * levels + b"1" + b"}" * levels
+
+    assert decode_document(nest(50))
+    with pytest.raises(msgspec.DecodeError, match="nesting"):
+        decode_document(nest(500))
