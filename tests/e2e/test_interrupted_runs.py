@@ -30,7 +30,7 @@ from tests.gated_command import GatedCommand
 from tests.scenarios.cluster import wait_for
 from tests.scenarios.faults import ON_CALL_ROLES, RbacFaultInjector
 from tests.scenarios.runs import find_newest_run, read_journal
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
+from zktui.safety.model.object_names import RUN_ANNOTATION
 
 OUTAGE_SECONDS = 60.0
 """After such an outage, the controller manager marks healthy nodes NotReady for about a minute."""

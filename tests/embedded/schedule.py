@@ -15,10 +15,12 @@ from tests.embedded.audit import EVICTIONS, LEASES, NODES, read_journals
 from tests.embedded.faults import EVICTION_FAULTS, WRITE_FAULTS, FaultInjector
 from tests.embedded.schedule_env import AdjustableClock, ScheduleEnv, wait_until, wait_until_async
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.plan import GateName, Plan
-from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, Run, RunCommand, RunStatus, UnfinishedRun
+from zktui.maintenance.model.plan import Plan
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, Run, RunCommand, UnfinishedRun
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.gate import GateName
 from zktui.session import Session
 
 RUN_WINDOW = 8.0

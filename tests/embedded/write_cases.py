@@ -11,7 +11,7 @@ from tests.scenarios.waits import LEASES_PATH, PODS_PATH, STATEFUL_SET_PATH
 from zktui.cli.arguments import get_subcommands
 from zktui.cli.parser import build_parser
 from zktui.core.kube.held_partition import HELD_ANNOTATION
-from zktui.maintenance.model.object_names import LEASE_NAME
+from zktui.safety.model.object_names import LEASE_NAME
 
 
 def walk_commands(parent: argparse.ArgumentParser, name: str = "") -> Iterator[tuple[str, argparse.ArgumentParser]]:

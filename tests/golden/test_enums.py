@@ -10,17 +10,21 @@ from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.demo.__main__ import StartupState
-from zktui.maintenance.model.client_sessions import ExpiryStep
-from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.options import HoldKind, NodeCheck
-from zktui.maintenance.model.plan import ActionKind, DrainAction, FindingLevel, GateName, GateStatus, PlanStepKind
-from zktui.maintenance.model.run import CommandKind, JournalKind, NodeStep, PodStep, RunStatus
-from zktui.maintenance.state.lease import OperationKind
+from zktui.maintenance.model.plan import DrainAction, PlanStepKind
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep
 from zktui.operations.checks.model import CheckResult
 from zktui.operations.rollout.apply import ApplyStatus
 from zktui.operations.rollout.result import RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction
+from zktui.safety.journal.event import JournalKind
+from zktui.safety.lease.holder import OperationKind
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.client_sessions import ExpiryStep
+from zktui.safety.model.eviction_result import EvictionOutcome
+from zktui.safety.model.finding import ActionKind, FindingLevel
+from zktui.safety.model.gate import GateName, GateStatus
 from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.merge import MergeVerdict
 from zktui.znodes.transfer.diff import DifferenceKind

@@ -23,8 +23,8 @@ from zktui.clients.kube.kubeconfig.schema import _Config
 from zktui.clients.zookeeper.membership.data_dirs import _AdminConfiguration
 from zktui.config.loader import read_config
 from zktui.demo.__main__ import build_parser as build_demo_parser
-from zktui.maintenance.model.plan import Finding
 from zktui.operations.checks.model import Chapter
+from zktui.safety.model.finding import Finding
 from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.support.theme import THEMES
 from zktui.tui.znodes.forms import CREATE_MODES

@@ -30,15 +30,16 @@ from zktui.cli.handlers.run_follower import RunFollower
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.event_recorder import _build_event
 from zktui.core.discovery.merge_groups import merge_owner_groups
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.node_checks import Agent, Baseline, Census, PoolRecord, Workload
+from zktui.maintenance.model.node_checks import Agent, Baseline, PoolRecord
 from zktui.maintenance.model.node_work import WorkChoice
 from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, Options
-from zktui.maintenance.model.plan import FindingLevel
-from zktui.maintenance.state.journal import to_json
 from zktui.maintenance.state.journal_metadata import options_to_json
 from zktui.maintenance.state.lease_record import decode_record, encode_record
 from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
+from zktui.safety.journal.file import to_json
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.model.workload import Census, Workload
 
 ALL_OPTIONS = """
     --grace-period 5 --timeout 9 --delete-emptydir-data --ignore-daemonsets --force --pod-selector a=b

@@ -6,8 +6,8 @@ import pytest
 
 from tests.golden.samples import V0_5, V0_6, read_object
 from zktui.clients.kube.api.resources import LEASES
-from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.state.lease_record import decode_record
+from zktui.safety.model.object_names import STATE_ANNOTATION
 
 
 def read_state(release):

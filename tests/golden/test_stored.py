@@ -34,10 +34,8 @@ from zktui.clients.kube.codec.decode import encode_lease
 from zktui.config.loader import read_config
 from zktui.core.kube.objects import Node
 from zktui.incident.from_events import convert_kube_events
-from zktui.maintenance.model.object_names import STATE_ANNOTATION
-from zktui.maintenance.state.journal import read_journal, to_json
-from zktui.maintenance.state.journal_metadata import context_to_json, parse_context
-from zktui.maintenance.state.lease import OperationKind, parse_operation_kind
+from zktui.maintenance.state.journal import read_journal
+from zktui.maintenance.state.journal_metadata import parse_context
 from zktui.maintenance.state.lease_record import decode_record
 from zktui.maintenance.state.node_annotations import (
     build_cordon_annotations,
@@ -47,6 +45,10 @@ from zktui.maintenance.state.node_annotations import (
 from zktui.maintenance.state.run_history import HISTORY_ANNOTATION, find_finished_since
 from zktui.operations.drills.storage_recovery import is_cleared, list_unfinished_drills, write_recovery_files
 from zktui.operations.rollout.partition import build_release_patch, is_held
+from zktui.safety.journal.context import context_to_json
+from zktui.safety.journal.file import to_json
+from zktui.safety.lease.holder import OperationKind, parse_operation_kind
+from zktui.safety.model.object_names import STATE_ANNOTATION
 from zktui.tui.app import resolve_initial_theme
 from zktui.tui.tour.panel import LessonPanel
 from zktui.tui.znodes.bookmarks import NavigationHistory

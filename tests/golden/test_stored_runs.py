@@ -25,10 +25,10 @@ from zktui.cli.handlers.where import build_overview_document
 from zktui.clients.kube.api.resources import LEASES, NODES
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import ExecStatus
-from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.state.exec_process import ShellLauncher
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.object_names import STATE_ANNOTATION
 from zktui.util.system_clock import SystemClock
 
 HOLDER = "operator@workstation/1"

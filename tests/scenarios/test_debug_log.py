@@ -5,7 +5,7 @@ import re
 import pytest
 
 from tests.scenarios.waits import SHORT_DWELL, wait_for_healthy
-from zktui.maintenance.model.plan import GateName
+from zktui.safety.model.gate import GateName
 
 
 @pytest.mark.sample

@@ -10,8 +10,8 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
-from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
 from zktui.maintenance.state.node_annotations import AUTOSCALER_ANNOTATIONS
+from zktui.safety.model.object_names import LEASE_NAME, RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
 
 MANIFEST = Path(__file__).parents[2] / "manifests" / "zookeeper.yaml"
 PODS_PATH = "/api/v1/namespaces/default/pods"

@@ -20,7 +20,8 @@ from zktui.cli.handlers.run_follower import format_status
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.maintenance.model.node_work import WorkChoice
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
+from zktui.safety.lease.run_header import RunStatus
 
 MANUAL_HOLD = replace(FAST_OPTIONS, hold=Hold(HoldKind.ASK))
 

@@ -15,7 +15,6 @@ from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.cli.handlers.document import format_document
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus
 from zktui.operations.drills import documents as drills
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.operations.drills.storage_recovery import DrillRecovery
@@ -34,6 +33,8 @@ from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
 from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.operation_screen import OperationScreen
 from zktui.tui.widgets.confirm import ConfirmScreen

@@ -24,14 +24,11 @@ from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import (
-    JournalEvent,
-    JournalKind,
-)
 from zktui.maintenance.report.blind_spots import BlindSpot
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import EvictionRecord, NodeTimeline
 from zktui.maintenance.resume.document import build_discard_confirmation, build_unfinished_document
+from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.incident import IncidentScreen
 from zktui.tui.logs.pane import LogPane

@@ -13,8 +13,10 @@ from tests.ui.maintenance.run_scenes import rename
 from zktui.core.interfaces import Success
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.plan import GateName, GateStatus
-from zktui.maintenance.model.run import JournalEvent, NodeStep, RunStatus
+from zktui.maintenance.model.run import NodeStep
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName, GateStatus
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.util.text import format_rfc3339
 

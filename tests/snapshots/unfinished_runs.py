@@ -6,7 +6,8 @@ from tests.real_names import ENSEMBLE, GKE
 from tests.ui.fakes import TIMESTAMP, FakeWorld
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, UnfinishedRun
+from zktui.safety.lease.run_header import RunStatus
 
 MEMBERS = [f"{ENSEMBLE}-{n}" for n in range(3)]
 RUN_ID = "20260921-141008-k7a2"

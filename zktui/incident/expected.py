@@ -11,7 +11,7 @@ from zktui.incident.model import ROLE_KINDS, STOP_KINDS, SYNC_KINDS, EventKind, 
 from zktui.incident.quorum_loss import QuorumLoss, find_quorum_losses
 from zktui.incident.timeline import CAUSE_WINDOW, sort_events
 from zktui.incident.voters import count_voters, get_sync_timeout, list_observers
-from zktui.maintenance.model.run import JournalKind
+from zktui.safety.journal.event import JournalKind
 from zktui.util.structs import replace
 
 FORMING_SECONDS = 300.0

@@ -20,7 +20,7 @@ from zktui.incident.quorum_loss import (
     list_role_changes,
 )
 from zktui.incident.voters import count_voters, get_sync_timeout
-from zktui.maintenance.model.run import JournalKind
+from zktui.safety.journal.event import JournalKind
 from zktui.util.structs import replace
 
 TROUBLE_SECONDS = 15.0

@@ -9,7 +9,7 @@ from zktui.core.kube.unstructured import Unstructured
 from zktui.incident.episodes import EPISODE_GAP
 from zktui.incident.lifecycles import Lifecycles
 from zktui.incident.model import EventSource, IncidentEvent
-from zktui.maintenance.model.run import JournalKind
+from zktui.safety.journal.event import JournalKind
 from zktui.util.structs import replace
 from zktui.util.text import format_age
 

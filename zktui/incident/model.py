@@ -8,8 +8,8 @@ from msgspec import Struct
 
 from zktui.core.interfaces import Clock, DynamicClient, LogSource, MemberClient
 from zktui.core.logs.log_buffer import LogLine
-from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.readers.load.client_pods import PodLocator
+from zktui.safety.journal.event import JournalEvent, JournalKind
 
 MAX_EVIDENCE_LINES = 50
 """The number of log lines that are kept for one event. `IncidentEvent.count` has the total."""

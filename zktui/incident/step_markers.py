@@ -5,7 +5,7 @@ from collections.abc import Collection
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.logs.markers import RUN_PREFIX, make_marker
-lazy from zktui.maintenance.model.run import JournalEvent, JournalKind
+lazy from zktui.safety.journal.event import JournalEvent, JournalKind
 
 
 def to_step_marker(run_id: str, step: JournalEvent, members: Collection[str]) -> LogLine:

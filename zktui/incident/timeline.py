@@ -11,7 +11,7 @@ from zktui.incident.model import (
     RunStep,
     get_problem_label,
 )
-from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
 

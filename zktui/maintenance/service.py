@@ -20,30 +20,18 @@ from zktui.core.interfaces import (
 )
 from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Reports, ServerMode
-from zktui.maintenance.engine.manual_cordon import set_cordon
-from zktui.maintenance.engine.remediate import run_remediation
-from zktui.maintenance.engine.run_sessions import RunSessions
+from zktui.maintenance.engine.nodes.manual_cordon import set_cordon
+from zktui.maintenance.engine.records.run_sessions import RunSessions
+from zktui.maintenance.engine.requests.remediate import run_remediation
 from zktui.maintenance.engine.runner import Engine, StoreWatch
 from zktui.maintenance.engine.state_machine import create_state
-from zktui.maintenance.gates.changed_files import check_changed_files
-from zktui.maintenance.gates.restart_checks import check_restart_facts
-from zktui.maintenance.model.errors import (
-    READ_ONLY_REASON,
-    PlanBlockedError,
-    ReadOnlyError,
-    RunInProgressError,
-    RunStartError,
-    UnacknowledgedFindingError,
-)
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.options import OptionChanges, Options
-from zktui.maintenance.model.plan import Action, Finding, FindingLevel, Plan
+from zktui.maintenance.model.plan import GATE_CLOSED_CODE, NodePlan, Plan
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import JournalEvent, Run, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import Run, UnfinishedRun
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.node_selection import select_nodes
 from zktui.maintenance.planner.own_machine import OwnMachine, check_own_machine
-from zktui.maintenance.planner.preflight import should_read_again
 from zktui.maintenance.planner.work_checks import (
     EXEC_UNAVAILABLE_REASON,
     add_work_findings,
@@ -56,36 +44,49 @@ from zktui.maintenance.resume.from_journals import list_last_records
 from zktui.maintenance.resume.from_leases import LeasedRun, LeaseObserver, needs_attention, to_unfinished_run
 from zktui.maintenance.resume.stopped_runs import can_be_continued, check_repeated_nodes
 from zktui.maintenance.resume.takeover import RunLoader, require_takeover_allowed
-from zktui.maintenance.snapshot.affected_ensembles import find_ensembles
-from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, gather_by_key
-from zktui.maintenance.snapshot.collect import read_snapshot
-from zktui.maintenance.snapshot.dependencies import Restart
-from zktui.maintenance.snapshot.liveness import guard_hold
-from zktui.maintenance.snapshot.restart_facts import (
-    InspectionClients,
-    RestartFacts,
-    read_container_facts,
-    read_restart_facts,
-)
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.rules.drain_filters import build_eviction_test
 from zktui.maintenance.state.debug_log import log_plan
 from zktui.maintenance.state.exec_files import remove_resume_files, save_command
 from zktui.maintenance.state.exec_process import ExecLauncher
-from zktui.maintenance.state.journal import (
-    JOURNAL_ERROR_HINT,
-    FileJournal,
-    JournalError,
-    get_journal_path,
-    list_run_journals,
-)
-from zktui.maintenance.state.lease import generate_run_id, unfinished_run_reason
+from zktui.maintenance.state.journal import get_journal_path, list_run_journals
 from zktui.maintenance.state.lease_record import find_plan_size_error
 from zktui.maintenance.state.out_of_service import check_out_of_service
 from zktui.maintenance.state.run_state import MachineState
 from zktui.readers.failures.lookups import LookupReader
 from zktui.readers.load.client_count import recount_clients
+from zktui.safety.gates.changed_files import check_changed_files
+from zktui.safety.gates.restart_checks import check_restart_facts
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.journal.file import JOURNAL_ERROR_HINT, FileJournal, JournalError
+from zktui.safety.lease.holder import generate_run_id, unfinished_run_reason
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import (
+    READ_ONLY_REASON,
+    PlanBlockedError,
+    ReadOnlyError,
+    RunInProgressError,
+    RunStartError,
+    UnacknowledgedFindingError,
+)
+from zktui.safety.model.finding import Action, Finding, FindingLevel
+from zktui.safety.model.object_names import RUN_ANNOTATION
+from zktui.safety.review.preflight import should_read_again
+from zktui.safety.snapshot.affected_ensembles import find_ensembles
+from zktui.safety.snapshot.capacity import NODE_BATCH_SIZE
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, gather_by_key
+from zktui.safety.snapshot.collect import read_snapshot
+from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.snapshot.liveness import guard_hold
+from zktui.safety.snapshot.restart_facts import (
+    InspectionClients,
+    RestartFacts,
+    read_container_facts,
+    read_restart_facts,
+)
+from zktui.safety.snapshot.scope import SnapshotScope
 from zktui.util.structs import replace
+
+__all__ = ["GATE_CLOSED_CODE", "MaintenanceService", "NodePlan", "Options", "Plan"]
 
 MAX_INLINE_PLAN_PODS = 300
 """The most pods for which a plan is built on the event loop."""
@@ -218,7 +219,7 @@ class MaintenanceService:
             for_gates=True,
             exhaustive=True,
             for_drain_filters=True,
-            permissions_for=options,
+            permissions_for=build_eviction_test(options),
             sessions=True,
             leaders=leaders,
             checks=build_review_scope(initial, options),

@@ -12,11 +12,12 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.facts import Activity, Maintenance, RolloutLease
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.safety.model.object_names import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.session import Session
-lazy from zktui.maintenance.model.run import RunStatus, UnfinishedRun
+lazy from zktui.maintenance.model.run import UnfinishedRun
 lazy from zktui.maintenance.resume.document import get_owner, get_step_label, seems_active
-lazy from zktui.maintenance.state.lease import OperationKind, parse_holder, parse_operation_kind
+lazy from zktui.safety.lease.holder import OperationKind, parse_holder, parse_operation_kind
+lazy from zktui.safety.lease.run_header import RunStatus
 
 READ_TIMEOUT = 5.0
 """The time limit in seconds for the Leases, and then again for the runs that they name."""

@@ -5,9 +5,9 @@ from collections.abc import Hashable
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.facts import NO_ACTIVITY, Activity
-from zktui.maintenance.model.object_names import LEASE_NAME
 from zktui.maintenance.model.run import UnfinishedRun
 from zktui.monitoring.activity import list_held_namespaces, read_rollouts, summarize_run
+from zktui.safety.model.object_names import LEASE_NAME
 from zktui.session import Session
 
 MIN_SCAN_INTERVAL = 1.0

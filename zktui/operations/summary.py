@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from zktui.core.diagnosis.facts import NamespacedName
-from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateStatus
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.gate import Gate, GateStatus
 from zktui.util.document import (
     BULLET,
     FAILED,

@@ -6,7 +6,8 @@ from tests.ui.fakes import NOW, FakeWorld
 from tests.ui.maintenance import run_states
 from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.maintenance.model.run import PodStep, Run, RunStatus
+from zktui.maintenance.model.run import PodStep, Run
+from zktui.safety.lease.run_header import RunStatus
 from zktui.tui.ensemble.alarm import ALARM_DELAY, ELECTION_GRACE_PERIOD, QuorumAlarm, has_unplanned_loss
 
 

@@ -14,7 +14,7 @@ from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.unstructured import Unstructured
-from zktui.maintenance.model.errors import LeaseHeldError
+from zktui.safety.model.errors import LeaseHeldError
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.describe import sanitize_document

@@ -15,13 +15,14 @@ from tests.ui.maintenance import run_states
 from tests.ui.maintenance.driver import WIDE, WizardDriver
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.errors import NoNodesError, RunInProgressError, RunStartError
 from zktui.maintenance.model.options import OptionChanges, Options
-from zktui.maintenance.model.plan import Action, Plan
+from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.model.read_errors import ReadFailure
 from zktui.maintenance.model.run import UnfinishedRun
 from zktui.maintenance.resume.document import seems_active
 from zktui.maintenance.service import MaintenanceService
+from zktui.safety.model.errors import NoNodesError, RunInProgressError, RunStartError
+from zktui.safety.model.finding import Action
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import open_wizard
 from zktui.tui.maintenance.options import OptionsScreen

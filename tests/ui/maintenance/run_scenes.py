@@ -14,10 +14,10 @@ from tests.ui.maintenance import run_states
 from tests.ui.maintenance.fake_service import FakeMaintenanceService, FakeServiceWizardDriver
 from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, SourceKind
 from zktui.core.zookeeper.types import MemberReport, ServerMode, ServerRole
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.plan import NodePlan
 from zktui.maintenance.model.run import NodeRun, PodStep
 from zktui.maintenance.service import MaintenanceService
+from zktui.safety.model.object_names import RUN_ANNOTATION
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance.panels import details
 from zktui.tui.maintenance.panels.run_view import RunInputs, build_run_view

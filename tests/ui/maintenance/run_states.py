@@ -10,42 +10,19 @@ from tests.ui.fakes import NOW, TIMESTAMP
 from zktui.core.interfaces import ProbeSession, ProbeSummary
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
-from zktui.maintenance.model.client_impact import ClientImpact
-from zktui.maintenance.model.client_sessions import SessionCount, StepExpiries
 from zktui.maintenance.model.node_work import ExecOutput
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.outcome import EnsembleCondition, RunOutcome, UnplannedEvent, UnplannedKind
-from zktui.maintenance.model.plan import (
-    POWERED_OFF_CONFIRMATION,
-    Action,
-    ActionKind,
-    DrainAction,
-    Finding,
-    FindingLevel,
-    Gate,
-    GateName,
-    GateStatus,
-    NodePlan,
-    Placement,
-    Plan,
-    PlannedMember,
-    PlanStep,
-    PlanStepKind,
-    PodDrainVerdict,
-)
-from zktui.maintenance.model.run import (
-    BudgetSample,
-    JournalEvent,
-    NodeRun,
-    NodeStep,
-    PodRun,
-    PodStep,
-    Run,
-    RunCommand,
-    RunStatus,
-    UnfinishedRun,
-)
-from zktui.maintenance.state.journal import Journal
+from zktui.maintenance.model.plan import DrainAction, NodePlan, Plan, PlanStep, PlanStepKind, PodDrainVerdict
+from zktui.maintenance.model.run import BudgetSample, NodeRun, NodeStep, PodRun, PodStep, Run, RunCommand, UnfinishedRun
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.journal.file import Journal
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.client_impact import ClientImpact
+from zktui.safety.model.client_sessions import SessionCount, StepExpiries
+from zktui.safety.model.finding import POWERED_OFF_CONFIRMATION, Action, ActionKind, Finding, FindingLevel
+from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.model.placement import Placement, PlannedMember
 
 ENSEMBLE_KEY = EnsembleKey("default", "zk", "sts-zk")
 ZK_PODS = [PodKey("default", f"zk-{n}", f"uid-zk-{n}") for n in range(3)]

@@ -16,8 +16,9 @@ from tests.unit.maintenance.sim.cluster import SimNode, SimPod
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.plan import Plan
-from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand
 from zktui.readers.store import Store
+from zktui.safety.lease.run_header import RunStatus
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import open_wizard
 from zktui.tui.maintenance.options import OptionsScreen

@@ -7,8 +7,9 @@ from tests.ui.helpers import read_screen, record_exits
 from tests.ui.maintenance import run_states, work_states
 from tests.ui.maintenance.fake_service import start_wizard
 from zktui.maintenance.model.node_work import NodeWork
-from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import CommandKind, RunStatus
+from zktui.maintenance.model.run import CommandKind
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName
 from zktui.tui.maintenance import run_requests
 from zktui.tui.widgets.question import Question, Withdrawal
 

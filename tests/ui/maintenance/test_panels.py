@@ -13,8 +13,10 @@ from zktui.core.interfaces import ProbeSession, ProbeSummary
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.plan import GateName, GateStatus
-from zktui.maintenance.model.run import BudgetSample, JournalEvent, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import BudgetSample, NodeStep, PodStep
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName, GateStatus
 from zktui.tui.maintenance import dialogs
 from zktui.tui.maintenance.panels import header, journal, pdb
 from zktui.tui.maintenance.panels.offers import ACTION_KEYS

@@ -11,10 +11,10 @@ from tests.ui.maintenance import run_states
 from tests.ui.maintenance.fake_service import FakeMaintenanceService, start_wizard
 from tests.ui.maintenance.named_cluster import SIZES
 from zktui.cli.handlers.maintain import format_plan
-from zktui.maintenance.model.errors import RunInProgressError, RunStartError
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.planner.document.findings import list_findings
+from zktui.safety.model.errors import RunInProgressError, RunStartError
+from zktui.safety.model.finding import Finding, FindingLevel
 from zktui.tui.maintenance import plan_view
 from zktui.tui.maintenance.dialogs import NoteScreen
 from zktui.tui.maintenance.options import OptionsScreen

@@ -17,9 +17,10 @@ from tests.ui.maintenance.run_states import STATES
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.logs.log_buffer import LogLine
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.object_names import RUN_ANNOTATION
 from zktui.tui.maintenance import key_guard
 from zktui.tui.maintenance.logs import LogsScreen
 from zktui.tui.maintenance.panels import pod_activity

@@ -12,10 +12,11 @@ from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, WeightedQuorum
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.node_checks import CheckStatus, CheckWait, NodeCheckResult
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, NodeCheck, Options
-from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import NodeStep, PodStep
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName
+from zktui.safety.model.object_names import RUN_ANNOTATION
 from zktui.tui.maintenance.panels.ensemble_state import ChipState, build_ensemble_state, merge_member_reports
 from zktui.tui.maintenance.panels.move_state import MoveStatus
 from zktui.tui.maintenance.panels.node_state import Status, StepKind

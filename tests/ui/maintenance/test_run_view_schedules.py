@@ -16,10 +16,11 @@ from tests.unit.maintenance.schedules.node_work import WorkSchedule
 from tests.unit.maintenance.schedules.runner import Schedule
 from zktui.core.interfaces.deltas import ConfigUpdate, PollResult, Reset, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.state.waits import Awaited, WaitKey
 from zktui.readers.store import Store
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.object_names import RUN_ANNOTATION
 from zktui.tui.maintenance.panels import details, header, pdb
 from zktui.tui.maintenance.panels.move_state import MoveStatus
 from zktui.tui.maintenance.panels.node_state import Status, StepKind

@@ -13,8 +13,8 @@ from tests.ui.helpers import read_screen
 from tests.ui.maintenance.fake_service import FakeMaintenanceService, start_wizard
 from tests.ui.maintenance.named_cluster import SIZES, start_named_wizard
 from zktui.core.interfaces.deltas import SourceKind
-from zktui.maintenance.model.errors import NoNodesError
 from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.safety.model.errors import NoNodesError
 from zktui.tui.maintenance.options import OptionsScreen
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.maintenance.select_nodes import SelectNodesScreen

@@ -15,15 +15,16 @@ from tests.ui.maintenance.fake_service import FakeMaintenanceService, start_app
 from zktui.cli.handlers.document import format_document
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import UnfinishedRun
 from zktui.maintenance.resume.document import (
     UnfinishedState,
     build_unfinished_document,
     get_unfinished_state,
 )
 from zktui.maintenance.service import MaintenanceService
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import RunStartError
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import unfinished
 from zktui.tui.maintenance.run_screen import RunScreen

@@ -10,7 +10,8 @@ from tests.ui.maintenance import run_states
 from tests.ui.maintenance.fake_service import FakeMaintenanceService, start_wizard
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, Plan, PodDrainVerdict
+from zktui.maintenance.model.plan import DrainAction, Plan, PodDrainVerdict
+from zktui.safety.model.finding import Finding, FindingLevel
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 

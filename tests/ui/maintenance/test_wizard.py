@@ -13,8 +13,11 @@ from tests.ui.helpers import read_screen, shows_run
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.driver import SMALL, WIDE
 from tests.ui.maintenance.fake_service import start_wizard
-from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION, GateName
-from zktui.maintenance.model.run import CommandKind, JournalEvent, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.finding import POWERED_OFF_CONFIRMATION
+from zktui.safety.model.gate import GateName
 from zktui.tui.maintenance.dialogs import OVERRIDE_RISKS
 from zktui.tui.maintenance.logs import LogsScreen
 from zktui.tui.maintenance.run_screen import RunScreen

@@ -11,7 +11,7 @@ from tests.ui.maintenance.fake_service import edit_work, open_review, start_app
 from tests.ui.maintenance.work_states import OPTIONS
 from zktui.cli.handlers.maintain import format_plan
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Hold, HoldKind, OptionChanges, Options, Until
-from zktui.maintenance.model.run import RunStatus
+from zktui.safety.lease.run_header import RunStatus
 from zktui.tui.maintenance import unfinished, work_review
 from zktui.tui.maintenance.option_editors import OptionsDraft
 from zktui.tui.maintenance.options import OptionRow, OptionsScreen

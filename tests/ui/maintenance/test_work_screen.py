@@ -15,8 +15,8 @@ from zktui.core.kube.objects import NodeInfo
 from zktui.maintenance.model.node_checks import CheckWait
 from zktui.maintenance.model.node_work import ExecOutput, NodeHealth, WaitKind, WorkChoice
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.plan import Action, ActionKind
 from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, RunCommand
+from zktui.safety.model.finding import Action, ActionKind
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.banner import build_run_parts
 from zktui.tui.maintenance import dialogs

@@ -16,7 +16,8 @@ from zktui.maintenance.model.node_work import (
     WorkOutcome,
 )
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Hold, Options, Until
-from zktui.maintenance.model.run import NodeStep, RunStatus
+from zktui.maintenance.model.run import NodeStep
+from zktui.safety.lease.run_header import RunStatus
 
 OPTIONS = Options(exec=ExecCommand("ssh {node} sudo reboot"), until=Until.REBOOTED, hold=NO_HOLD)
 BEFORE, AFTER = NodeInfo("boot-1", "6.1.0-17", "v1.31.2"), NodeInfo("boot-2", "6.1.0-18", "v1.31.2")

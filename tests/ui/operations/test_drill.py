@@ -23,8 +23,6 @@ from tests.unit.core.builders import make_statefulset
 from zktui.cli.handlers.document import format_document
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.model import (
     DrillEventCallback,
     ProcessOutcome,
@@ -35,6 +33,8 @@ from zktui.operations.drills.model import (
 from zktui.operations.drills.service import DrillService
 from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.operations.summary import ObstacleCode
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.drill import FinishDrillOperation, ProcessDrillOperation, StorageDrillOperation

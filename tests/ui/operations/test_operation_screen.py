@@ -21,7 +21,6 @@ from tests.ui.znodes.driver import send_burst
 from tests.unit.operations.rollout import simulator
 from zktui.cli.handlers.document import format_document
 from zktui.core.interfaces import Rejection
-from zktui.maintenance.model.errors import RunStartError
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.operations.summary import (
@@ -29,6 +28,7 @@ from zktui.operations.summary import (
     OperationResult,
     ProgressEvent,
 )
+from zktui.safety.model.errors import RunStartError
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.operation import ProgressCallback

@@ -18,10 +18,10 @@ from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Options
 from zktui.readers.failures.lookups import FIRST_LOOKUP_DELAY
 from zktui.readers.store import Store
+from zktui.safety.model.errors import RunStartError
 from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.operations.operation_screen import OperationScreen
 

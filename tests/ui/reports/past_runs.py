@@ -11,10 +11,10 @@ from tests.ui.helpers import wait_for_paint, wait_until
 from tests.ui.maintenance.run_states import SESSIONS
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.report.archive import STATUS_BROKEN, PastRun
 from zktui.maintenance.report.model import STATUS_UNATTENDED, BudgetPoint, EvictionRecord, NodeTimeline, RunReport
 from zktui.maintenance.report.outages import BELOW_MAJORITY, Election, Outage, QuorumPeriod
+from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.tui.reports.screen import RunsScreen
 from zktui.tui.widgets.table import Grid
 

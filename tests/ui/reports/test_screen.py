@@ -12,14 +12,14 @@ from tests.ui.maintenance.driver import SMALL, WIDE
 from tests.ui.reports.past_runs import BROKEN_RUN, DONE_RUN, REPORT, UNATTENDED_RUN, make_reader, open_runs_screen
 from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING
 from zktui.maintenance.report.model import (
     STATUS_UNATTENDED,
     RunReport,
 )
 from zktui.maintenance.report.outages import BELOW_MAJORITY, Outage
-from zktui.maintenance.state.journal import FileJournal
+from zktui.safety.journal.event import JournalEvent, JsonValue
+from zktui.safety.journal.file import FileJournal
 from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.view import LogView
 from zktui.tui.reports import screen as runs_screen

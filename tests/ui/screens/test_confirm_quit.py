@@ -10,8 +10,9 @@ from tests.ui.helpers import get_app, read_screen, record_exits, wait_for_paint,
 from tests.ui.maintenance import run_states
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import CommandKind, RunStatus
+from zktui.maintenance.model.run import CommandKind
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.screens.confirm_quit import LeaveScreen

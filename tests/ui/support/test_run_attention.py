@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from tests.ui.maintenance import run_states, work_states
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.run import RunStatus
+from zktui.safety.lease.run_header import RunStatus
 from zktui.tui.support.run_attention import AttentionBell
 
 PLAIN, WORK = run_states.STATES, work_states.STATES

@@ -20,7 +20,7 @@ from zktui.logs import stream
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import Plan
-from zktui.maintenance.model.run import RunStatus
+from zktui.safety.lease.run_header import RunStatus
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.picker import EnsemblesScreen

@@ -17,6 +17,7 @@ from zktui.demo import kubeconfig_file
 from zktui.demo.state_dir import NotWritableError
 from zktui.maintenance.resume.from_journals import list_journaled_runs
 from zktui.maintenance.state import journal
+from zktui.safety.journal import file as journal_file
 from zktui.util import bounded_read
 from zktui.util.errors import EXIT_USAGE, CredentialsRejectedError
 from zktui.znodes.edit import backup
@@ -109,8 +110,8 @@ def test_openssl_is_given_no_large_file(field, large_file):
 
 
 def test_journal_has_limits_for_a_line_and_for_their_number_only(tmp_path, monkeypatch):
-    monkeypatch.setattr(journal, "MAX_JOURNAL_LINE_BYTES", 100)
-    monkeypatch.setattr(journal, "MAX_JOURNAL_LINES", 50)
+    monkeypatch.setattr(journal_file, "MAX_JOURNAL_LINE_BYTES", 100)
+    monkeypatch.setattr(journal_file, "MAX_JOURNAL_LINES", 50)
     path = journal.get_journal_path(tmp_path, "20260101-000000-aaaa")
     path.parent.mkdir()
 
@@ -122,7 +123,7 @@ def test_journal_has_limits_for_a_line_and_for_their_number_only(tmp_path, monke
     assert len(journal.read_journal(path)) == 50
     for count, text in ((51, ""), (1, "x" * 100)):
         write_events(count, text)
-        with pytest.raises(journal.JournalError, match="Cannot read"):
+        with pytest.raises(journal_file.JournalError, match="Cannot read"):
             journal.read_journal(path)
         assert list_journaled_runs(tmp_path) == ()
 

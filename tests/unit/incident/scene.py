@@ -10,8 +10,9 @@ from zktui.incident.collect import collect_evidence
 from zktui.incident.entries.build import list_entries
 from zktui.incident.summary import build_summary_document
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.model.run import JournalEvent
-from zktui.maintenance.state.journal import FileJournal, get_journal_path
+from zktui.maintenance.state.journal import get_journal_path
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.journal.file import FileJournal
 from zktui.util.structs import replace
 
 RUN_ID = "20260921-140320-aaaa"

@@ -13,7 +13,7 @@ from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter, StreamFilter
 from zktui.logs.markers import make_marker
 from zktui.logs.query import SearchQuery
-from zktui.maintenance.model.run import JournalEvent
+from zktui.safety.journal.event import JournalEvent
 
 
 def extract_messages(lines: list[LogLine | None]) -> list[str]:

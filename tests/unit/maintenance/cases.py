@@ -26,21 +26,23 @@ from zktui.core.kube.objects import (
 )
 from zktui.core.zookeeper.peer_paths import PathResult, PathStatus
 from zktui.core.zookeeper.types import DataDirs, Ensemble, PeerAddress, ServerMode
-from zktui.maintenance.engine import lease_renewal
-from zktui.maintenance.gates.evaluate import GateInput
-from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.maintenance.engine.lifecycle import lease_renewal
 from zktui.maintenance.model.options import NO_HOLD, Options
-from zktui.maintenance.model.plan import NodePlan, Placement, Plan, PlannedMember
-from zktui.maintenance.model.run import NodeRun, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.plan import NodePlan, Plan
+from zktui.maintenance.model.run import NodeRun, PodRun, PodStep, Run
 from zktui.maintenance.planner.build_plan import build_plan
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
-from zktui.maintenance.snapshot.paths import list_paths
-from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state import effects
 from zktui.maintenance.state.lease_record import decode_record
 from zktui.maintenance.state.node_annotations import build_cordon_annotations
 from zktui.maintenance.state.run_state import LeaseState, MachineState, StepContext
 from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.safety.gates.evaluate import GateInput
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.object_names import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.safety.model.placement import Placement, PlannedMember
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.safety.snapshot.paths import list_paths
+from zktui.safety.snapshot.scope import SnapshotScope
 
 NOW, TIMESTAMP = 1000.0, 1_700_000_000.0
 RUN_ID, HOLDER = "run-1", "ann@laptop/7 (run-1)"

@@ -11,10 +11,11 @@ from tests.unit.maintenance.schedules.runner import read_snapshot
 from tests.unit.maintenance.sim.cluster import NAMESPACE, SimWorld
 from zktui.core.kube.objects import DisruptionBudget, Taint
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import FindingLevel, Plan
+from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.planner.build_plan import build_plan
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.safety.snapshot.scope import SnapshotScope
 
 PLAN_OPTIONS = Options(ignore_daemonsets=True)
 ALL_NODES = ("node-1", "node-2", "node-3", "node-4")

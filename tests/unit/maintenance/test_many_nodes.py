@@ -9,8 +9,8 @@ from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.plan_helpers import make_drain_plan, make_world
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
-from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.planner import simulation
+from zktui.safety.lease.run_header import RunStatus
 
 
 def test_placements_do_not_grow_with_the_nodes(monkeypatch):

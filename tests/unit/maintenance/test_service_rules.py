@@ -15,12 +15,12 @@ from zktui.core.advice.command_hints import ConnectionFlags, use_cluster
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import Container, OwnerReference
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Options, Until
 from zktui.maintenance.resume.stopped_runs import REPEAT_CODE
-from zktui.maintenance.snapshot import restart_facts
-from zktui.maintenance.snapshot.liveness import COUNTS_FOLLOWERS_CODE
-from zktui.maintenance.snapshot.server_files import FileKind, ServerFile
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.snapshot import restart_facts
+from zktui.safety.snapshot.liveness import COUNTS_FOLLOWERS_CODE
+from zktui.safety.snapshot.server_files import FileKind, ServerFile
 
 EXEC = replace(OPTIONS, exec=ExecCommand("reboot"))
 COUNTING_PROBE = Container("zk", image="zookeeper", liveness_command=("grep", "zk_synced_followers"))

@@ -21,8 +21,8 @@ from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.log_quote import LogQuote, QuoteKind
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
-from zktui.maintenance.model.run import RunStatus
 from zktui.monitoring.investigator import investigate
+from zktui.safety.lease.run_header import RunStatus
 
 LOOKING = ServerMode.LOOKING
 ALL = (0, 1, 2)

@@ -23,14 +23,8 @@ lazy from zktui.cli.bootstrap import run_with_session
 lazy from zktui.cli.handlers.maintain import MaintainRequest, run_maintain
 lazy from zktui.config.settings import Settings
 lazy from zktui.core.kube.labels import parse_selector
-lazy from zktui.maintenance.model.options import (
-    ELECTIONS_CODE,
-    NO_LANDING_CODE,
-    OPTION_SPECS,
-    OptionKind,
-    Options,
-    OptionSpec,
-)
+lazy from zktui.maintenance.model.options import ELECTIONS_CODE, OPTION_SPECS, OptionKind, Options, OptionSpec
+lazy from zktui.safety.model.finding import NO_LANDING_CODE
 
 HELP = "drain nodes one at a time without losing quorum"
 MORE = "A member is evicted only when the pre-eviction checks pass, and must rejoin before the next eviction."

@@ -10,8 +10,8 @@ lazy from zktui.cli.handlers.restart import run_restart
 lazy from zktui.cli.handlers.rollout_common import ChangeOptions
 lazy from zktui.config.settings import Settings
 lazy from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
-lazy from zktui.maintenance.model.plan import OUTAGE_CODE
 lazy from zktui.operations.restart.model import RestartRequest
+lazy from zktui.safety.model.finding import OUTAGE_CODE
 
 HELP = "restart one member without losing quorum"
 MORE = "The pod is evicted when the pre-eviction checks pass. No node is cordoned."

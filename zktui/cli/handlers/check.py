@@ -8,9 +8,9 @@ from zktui.cli.handlers.output import echo, echo_json, echo_stderr, show_activit
 from zktui.cli.handlers.select_ensemble import require_ensembles
 from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import JsonValue
 from zktui.operations.checks.document import build_report_document
 from zktui.operations.checks.model import Chapter, Check, CheckReport, CheckResult
+from zktui.safety.journal.event import JsonValue
 from zktui.session import Session
 from zktui.util import terminal
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, UsageError

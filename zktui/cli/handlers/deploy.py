@@ -19,12 +19,12 @@ from zktui.cli.handlers.rollout_common import (
     select_statefulset,
 )
 from zktui.cli.handlers.select_ensemble import find_ensembles
-from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, to_json
 from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.deploy_documents import build_deploy_preview, build_deploy_result
 from zktui.operations.rollout.manifest import DeploySpec, find_spec_error, format_connection_string
 from zktui.operations.rollout.snapshot import RolloutSnapshot
+from zktui.safety.journal.event import JsonValue
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,

@@ -11,9 +11,6 @@ from zktui.cli.handlers.output import echo, echo_event, echo_json, echo_prose, w
 from zktui.cli.handlers.rollout_common import check_findings
 from zktui.cli.handlers.select_ensemble import build_ambiguity_error, find_ensembles, is_selected, select_ensemble
 from zktui.cli.handlers.where import format_unfinished_drill
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import JournalEvent
-from zktui.maintenance.state.journal import to_json
 from zktui.operations.drills.documents import (
     build_process_preview,
     build_process_result,
@@ -24,6 +21,9 @@ from zktui.operations.drills.documents import (
 from zktui.operations.drills.service import DrillService
 from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.operations.summary import OperationPreview, OperationResult
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.journal.file import to_json
+from zktui.safety.model.errors import RunStartError
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, BlockedError, UsageError, ZktuiError
 from zktui.util.text import join_names, sanitize, to_sentence

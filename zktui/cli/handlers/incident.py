@@ -32,7 +32,7 @@ from zktui.session import Session
 from zktui.util.document import Document, Section, Styled, TextStyle
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK, UsageError
 from zktui.util.text import format_count, sanitize
-lazy from zktui.maintenance.model.run import JsonValue
+lazy from zktui.safety.journal.event import JsonValue
 
 OutputFormat = Literal["text", "json"]
 

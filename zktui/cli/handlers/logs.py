@@ -35,9 +35,9 @@ from zktui.util import terminal
 from zktui.util.concurrency import report_handled_error
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_INTERRUPTED, EXIT_OK, UsageError, ZktuiError
 from zktui.util.text import join_names, sanitize
-lazy from zktui.maintenance.model.run import JournalEvent
 lazy from zktui.maintenance.report.archive import select_past_run
 lazy from zktui.maintenance.report.log_markers import drop_other_pods, load_markers
+lazy from zktui.safety.journal.event import JournalEvent
 
 POD_POLL_INTERVAL = 0.5
 """Seconds between checks for new or replaced pods."""

@@ -18,14 +18,13 @@ from zktui.cli.handlers.sync import sync_or_warn
 from zktui.cli.styled_text import should_use_color
 from zktui.core.advice import command_hints
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Options
+from zktui.maintenance.model.options import BUDGET_NEVER_CODE, NO_HOLD, Hold, HoldKind, Options
 from zktui.maintenance.model.plan import Plan
-from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.maintenance.planner.document.overview import build_plan_document
 from zktui.maintenance.planner.node_selection import explain_added_nodes
 from zktui.maintenance.service import MaintenanceService
-from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.unknown_servers import get_confirmation
 from zktui.session import Session
 from zktui.util import terminal
 from zktui.util.cells import measure_width

@@ -20,7 +20,7 @@ from zktui.util import terminal
 from zktui.util.cells import cut_to_width, measure_width
 from zktui.util.document import Styled, Text, TextStyle
 from zktui.util.text import format_duration, format_time, sanitize
-lazy from zktui.maintenance.model.run import JsonValue
+lazy from zktui.safety.journal.event import JsonValue
 
 LONG_WAIT = 60.0
 """Seconds within which a pod has usually terminated, or a member has rejoined."""

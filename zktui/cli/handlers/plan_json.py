@@ -1,10 +1,13 @@
 """Encodes a maintenance plan as JSON. Unlike the text, it lists every node and finding."""
 
-from zktui.maintenance.model.client_impact import PROBE_LIMITS
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import Finding, Gate, NodePlan, Plan, PlannedMember, PlanStep, PodDrainVerdict
-from zktui.maintenance.model.run import JsonValue
+from zktui.maintenance.model.plan import NodePlan, Plan, PlanStep, PodDrainVerdict
 from zktui.maintenance.state.journal_metadata import client_impact_to_json
+from zktui.safety.journal.event import JsonValue
+from zktui.safety.model.client_impact import PROBE_LIMITS
+from zktui.safety.model.finding import Finding
+from zktui.safety.model.gate import Gate
+from zktui.safety.model.placement import PlannedMember
 from zktui.util.redact import redact_command
 
 JsonObject = dict[str, JsonValue]

@@ -10,8 +10,8 @@ from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table
 from zktui.cli.handlers.select_ensemble import require_ensembles
 from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.interfaces import ClientProbe, ProbeGap, ProbeSession, ProbeSummary
-from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.probe_gaps import describe_unmeasured, list_open_gaps
+from zktui.safety.journal.event import JsonValue
 from zktui.session import Session
 from zktui.util import terminal
 from zktui.util.errors import EXIT_BLOCKED, EXIT_OK, BlockedError, UsageError, ZktuiError

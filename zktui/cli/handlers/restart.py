@@ -13,8 +13,6 @@ from zktui.cli.handlers.rollout_common import (
 from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.advice import command_hints
-from zktui.maintenance.model.client_sessions import JSON_KEY
-from zktui.maintenance.model.run import JsonValue
 from zktui.operations.restart.documents import build_restart_preview, build_restart_result
 from zktui.operations.restart.model import (
     LEADER,
@@ -26,6 +24,8 @@ from zktui.operations.restart.model import (
     RestartStatus,
 )
 from zktui.operations.summary import ObstacleCode
+from zktui.safety.journal.event import JsonValue
+from zktui.safety.model.client_sessions import JSON_KEY
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_FORBIDDEN, EXIT_INTERRUPTED, EXIT_OK, BlockedError
 from zktui.util.text import capitalize_first, sanitize, to_sentence

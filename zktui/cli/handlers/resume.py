@@ -12,9 +12,8 @@ from zktui.cli.handlers.run_follower import RunFollower
 from zktui.cli.handlers.select_ensemble import filter_runs
 from zktui.cli.handlers.unfinished import LEASE_POLL_INTERVAL, UnfinishedOverview, read_overview
 from zktui.core.advice import command_hints
-from zktui.maintenance.model.errors import CommandMissingError, RunStartError
 from zktui.maintenance.model.options import HoldKind, OptionChanges
-from zktui.maintenance.model.run import RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import UnfinishedRun
 from zktui.maintenance.resume.document import (
     build_discard_confirmation,
     build_resume_confirmation,
@@ -28,6 +27,8 @@ from zktui.maintenance.resume.takeover import (
     require_fitting_until,
 )
 from zktui.maintenance.service import MaintenanceService
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import CommandMissingError, RunStartError
 from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, BlockedError, NotPermittedError, UsageError
 from zktui.util.structs import replace

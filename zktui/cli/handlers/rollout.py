@@ -24,7 +24,6 @@ from zktui.cli.handlers.rollout_common import (
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.redact_object import redact_object
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.documents import (
     build_history_document,
     build_status_preview,
@@ -40,6 +39,7 @@ from zktui.operations.rollout.revisions import Revision, list_revisions, select_
 from zktui.operations.rollout.snapshot import RolloutSnapshot, read_snapshot
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest, is_update_open
 from zktui.operations.rollout.wait import is_ensemble_healthy
+from zktui.safety.journal.event import JsonValue
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK, BlockedError
 from zktui.util.terminal import is_stdout_lost

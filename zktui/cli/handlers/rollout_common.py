@@ -16,17 +16,17 @@ from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.managers import find_operator
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.restart_checks import require_acknowledged
-from zktui.maintenance.model.client_sessions import JSON_KEY
-from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.plan import Finding, FindingLevel
-from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.findings import read_restart_cost
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, obstacle_from_reply
 from zktui.operations.rollout.result import RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.takeover import Takeover
 from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent, ProgressKind
+from zktui.safety.gates.restart_checks import require_acknowledged
+from zktui.safety.journal.event import JsonValue
+from zktui.safety.model.client_sessions import JSON_KEY
+from zktui.safety.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
+from zktui.safety.model.finding import Finding, FindingLevel
 from zktui.session import Session
 from zktui.util.document import Styled, TextStyle
 from zktui.util.errors import (

@@ -14,12 +14,15 @@ from zktui.cli.styled_text import format_paragraph, get_styled_width
 from zktui.core.advice import command_hints
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind
-from zktui.maintenance.model.plan import ActionKind, Gate
-from zktui.maintenance.model.run import CommandKind, JournalKind, NodeStep, PodStep, Run, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, Run, RunCommand
 from zktui.maintenance.model.styles import get_event_style, get_status_style
 from zktui.maintenance.state.exec_files import get_output_path
-from zktui.maintenance.state.journal import FileJournal, to_json
 from zktui.maintenance.state.next_steps import list_next_steps
+from zktui.safety.journal.event import JournalKind
+from zktui.safety.journal.file import FileJournal, to_json
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.finding import ActionKind
+from zktui.safety.model.gate import Gate
 from zktui.util.document import Styled
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK
 from zktui.util.text import sanitize

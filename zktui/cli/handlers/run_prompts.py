@@ -10,7 +10,8 @@ from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.node_checks import CheckWait
 from zktui.maintenance.model.node_work import SSH_DISCONNECT_CODE, ExecStatus, NodeWork, WaitKind, WorkChoice
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, Run, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, Run, RunCommand
+from zktui.safety.lease.run_header import RunStatus
 from zktui.util.text import format_duration, sanitize
 
 _ANY_LINE = ""

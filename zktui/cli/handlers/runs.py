@@ -13,7 +13,6 @@ from zktui.cli.handlers.output import TextColumn, echo, echo_json, echo_utf8, fo
 from zktui.cli.styled_text import format_paragraph, get_styled_width
 from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.model.styles import get_status_style
 from zktui.maintenance.report.archive import PastRun, list_runs, select_past_run
 from zktui.maintenance.report.as_json import encode_report, to_jsonl
@@ -23,6 +22,7 @@ from zktui.maintenance.report.model import RunReport
 from zktui.maintenance.resume.document import build_journaled_document
 from zktui.maintenance.resume.from_journals import list_journaled_runs
 from zktui.maintenance.state.journal_metadata import parse_context
+from zktui.safety.journal.event import JsonValue
 from zktui.util.document import Styled, TextStyle
 from zktui.util.errors import EXIT_FAILED, EXIT_OK
 from zktui.util.text import format_datetime, format_duration, sanitize

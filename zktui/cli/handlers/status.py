@@ -35,7 +35,7 @@ from zktui.util.errors import (
 from zktui.util.structs import replace
 from zktui.util.text import join_names, sanitize
 lazy from zktui.cli.handlers.status_explain import DetectionReport, read_detection_report
-lazy from zktui.maintenance.model.run import JsonValue
+lazy from zktui.safety.journal.event import JsonValue
 
 type JsonObject = dict[str, JsonValue]
 

@@ -18,7 +18,7 @@ from zktui.core.zookeeper.quorum import resolve_voter_view
 from zktui.core.zookeeper.types import Member, ServerMode, VoterView
 from zktui.session import Session
 from zktui.util.text import format_path, join_names, sanitize
-lazy from zktui.maintenance.model.run import JsonValue
+lazy from zktui.safety.journal.event import JsonValue
 
 type JsonObject = dict[str, JsonValue]
 

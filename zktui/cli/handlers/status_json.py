@@ -15,7 +15,7 @@ from zktui.core.zookeeper.types import EnsembleConfig, Member
 from zktui.maintenance.model.read_errors import find_list_failure
 from zktui.session import Session
 from zktui.util.text import to_sentence
-lazy from zktui.maintenance.model.run import JsonValue
+lazy from zktui.safety.journal.event import JsonValue
 
 type JsonObject = dict[str, JsonValue]
 

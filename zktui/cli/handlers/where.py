@@ -10,7 +10,7 @@ from zktui.cli.handlers.unfinished import LEASE_POLL_INTERVAL, UnfinishedOvervie
 from zktui.core.cache.view import ClusterView
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import JsonValue, UnfinishedRun
+from zktui.maintenance.model.run import UnfinishedRun
 from zktui.maintenance.resume.document import (
     SILENCE_SECONDS,
     build_journaled_document,
@@ -21,6 +21,7 @@ from zktui.maintenance.resume.document import (
 from zktui.maintenance.resume.from_journals import JournaledRun
 from zktui.maintenance.state.node_annotations import get_cordon_run_id, get_unproven_run_id
 from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
+from zktui.safety.journal.event import JsonValue
 from zktui.session import Session
 from zktui.util.text import format_duration, sanitize, summarize_names
 

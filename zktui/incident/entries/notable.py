@@ -11,7 +11,7 @@ from zktui.incident.findings import list_journal_elections
 from zktui.incident.from_events import PULL_WARNING_REASON
 from zktui.incident.lifecycles import STOP_SECONDS
 from zktui.incident.model import ROLE_KINDS, SYNC_KINDS, EventKind, IncidentEvent
-from zktui.maintenance.model.run import JournalKind
+from zktui.safety.journal.event import JournalKind
 from zktui.util.structs import replace
 
 MAX_REPETITIONS = 3

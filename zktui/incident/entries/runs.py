@@ -8,7 +8,8 @@ from zktui.incident.model import EventKind, EventSource, IncidentEvent
 from zktui.incident.timeline import sort_events
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import ORDINARY_NOTE_CODES, JournalKind
+from zktui.maintenance.model.run import ORDINARY_NOTE_CODES
+from zktui.safety.journal.event import JournalKind
 from zktui.util.text import format_count, format_duration
 
 _MOVE_KINDS = (JournalKind.EVICT, JournalKind.DELETED, JournalKind.SCHEDULED, JournalKind.REJOINED)

@@ -6,37 +6,25 @@ from zktui.core.advice import command_hints
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.engine import (
-    check_waits,
-    cordon_owner,
-    election_budget,
-    evict,
-    extra_uncordons,
-    give_back,
-    hold,
-    lease_renewal,
-    members_first,
-    node_health,
-    node_heartbeat,
-    open_question,
-    ordinary_pods,
-    protection,
-    unknown_servers,
+from zktui.maintenance.engine.drain import evict, give_back, members_first, ordinary_pods, unknown_servers
+from zktui.maintenance.engine.hold import check_waits, hold_step, node_heartbeat
+from zktui.maintenance.engine.lifecycle import election_budget, lease_renewal, open_question
+from zktui.maintenance.engine.lifecycle.finish import fail_on_timeout, fail_run
+from zktui.maintenance.engine.lifecycle.pause import on_foreign_uncordon, pause_run, pause_unless_acknowledged
+from zktui.maintenance.engine.nodes import cordon_owner, node_health, protection
+from zktui.maintenance.engine.nodes.baseline import record_baseline
+from zktui.maintenance.engine.nodes.manual_cordon import describe_cordon_reply
+from zktui.maintenance.engine.nodes.pod_list import (
+    NOT_EVICTABLE_CODE,
+    ListingError,
+    ListingFailure,
+    PodListing,
+    list_pods,
 )
-from zktui.maintenance.engine.baseline import record_baseline
-from zktui.maintenance.engine.finish import fail_on_timeout, fail_run
-from zktui.maintenance.engine.manual_cordon import describe_cordon_reply
-from zktui.maintenance.engine.pause import on_foreign_uncordon, pause_run, pause_unless_acknowledged
-from zktui.maintenance.engine.pod_list import NOT_EVICTABLE_CODE, ListingError, ListingFailure, PodListing, list_pods
-from zktui.maintenance.gates.exec_checks import missing_quorum_reason
-from zktui.maintenance.gates.foreign_disruptions import list_waived_nodes
-from zktui.maintenance.gates.phrases import describe_not_ready_node
-from zktui.maintenance.gates.remediations import find_discard_action
-from zktui.maintenance.model.eviction_result import is_outcome_unknown
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
+from zktui.maintenance.engine.requests import extra_uncordons
 from zktui.maintenance.model.options import NO_HOLD
-from zktui.maintenance.model.plan import Gate, GateName
-from zktui.maintenance.model.run import JournalKind, NodeRun, NodeStep, PodRun, PodStep, RunStatus
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep
+from zktui.maintenance.rules.exec_checks import missing_quorum_reason
 from zktui.maintenance.state.effects import AnnotateNode, CordonNode
 from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.node_annotations import (
@@ -45,15 +33,17 @@ from zktui.maintenance.state.node_annotations import (
     build_uncordon_annotations,
     get_cordon_run_id,
 )
-from zktui.maintenance.state.run_state import (
-    PauseReason,
-    StepContext,
-    describe_gone_node,
-    find_node,
-    find_pod,
-    is_node_gone,
-)
+from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
 from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.safety.gates.foreign_disruptions import list_waived_nodes
+from zktui.safety.gates.phrases import describe_not_ready_node
+from zktui.safety.gates.repairs import find_discard_action
+from zktui.safety.journal.event import JournalKind
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.eviction_result import is_outcome_unknown
+from zktui.safety.model.gate import Gate, GateName
+from zktui.safety.model.object_names import RUN_ANNOTATION
+from zktui.safety.model.pause_reason import PauseReason
 from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
 
@@ -494,7 +484,7 @@ def _step_drained(ctx: StepContext, *, has_leases: bool) -> None:
         ctx.enter_node_step(NodeStep.UNCORDON)
         advance_node(ctx, has_leases=has_leases)
     else:
-        hold.enter_hold(ctx)
+        hold_step.enter_hold(ctx)
         if ctx.run.node is not None and ctx.node.step is NodeStep.HOLD:
             _step_hold(ctx, has_leases=has_leases)
 
@@ -524,7 +514,7 @@ def _wait_for_quorum(ctx: StepContext, reason: str) -> None:
 
 
 def _step_hold(ctx: StepContext, *, has_leases: bool) -> None:
-    hold.advance_hold(ctx, has_leases=has_leases)
+    hold_step.advance_hold(ctx, has_leases=has_leases)
     if ctx.run.node is not None and ctx.node.step is NodeStep.UNCORDON:
         _step_uncordon(ctx)
 

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator
 
-from zktui.maintenance.engine import exec_steps, node_work
-from zktui.maintenance.engine.hold import get_release_delay
-from zktui.maintenance.engine.observe import get_stabilization_period
+from zktui.maintenance.engine.ensembles.observe import get_stabilization_period
+from zktui.maintenance.engine.hold import exec_steps, node_work
+from zktui.maintenance.engine.hold.hold_step import get_release_delay
 from zktui.maintenance.model.options import HoldKind
-from zktui.maintenance.model.run import NodeStep, PodRun, PodStep, RunStatus
+from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
 from zktui.maintenance.state.run_state import (
     ACTIVE_POLL_INTERVAL,
     FAST_POLL_DURATION,
@@ -15,6 +15,7 @@ from zktui.maintenance.state.run_state import (
     StepContext,
 )
 from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.safety.lease.run_header import RunStatus
 
 MIN_POLL_DELAY = 0.05
 """Seconds before a snapshot that is already due."""

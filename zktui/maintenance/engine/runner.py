@@ -30,19 +30,17 @@ from zktui.core.interfaces import (
 )
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member
-from zktui.maintenance.engine.exec_driver import ExecDriver
-from zktui.maintenance.engine.outcome import build_outcome
-from zktui.maintenance.engine.recorder import RunRecorder
-from zktui.maintenance.engine.remediate import send_remediation
-from zktui.maintenance.engine.run_sessions import RunSessions
+from zktui.maintenance.engine.hold.exec_driver import ExecDriver
+from zktui.maintenance.engine.lifecycle.outcome import build_outcome
+from zktui.maintenance.engine.records.recorder import RunRecorder
+from zktui.maintenance.engine.records.run_sessions import RunSessions
+from zktui.maintenance.engine.requests.remediate import send_remediation
 from zktui.maintenance.engine.state_machine import step
-from zktui.maintenance.gates.down_ensembles import is_waived
 from zktui.maintenance.model.node_work import ExecOutput
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import BudgetSample, JournalEvent, JournalKind, Run, RunCommand, RunStatus
+from zktui.maintenance.model.run import BudgetSample, Run, RunCommand
 from zktui.maintenance.report.archive import save_report
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.collect import read_snapshot
+from zktui.maintenance.rules.waived_ensembles import is_waived
 from zktui.maintenance.state.debug_log import RunLog
 from zktui.maintenance.state.effects import (
     AnnotateNode,
@@ -72,10 +70,14 @@ from zktui.maintenance.state.effects import (
 )
 from zktui.maintenance.state.exec_process import ExecLauncher
 from zktui.maintenance.state.intent import Intent, IntentVerb
-from zktui.maintenance.state.journal import FileJournal, Journal, JournalError
 from zktui.maintenance.state.pdb_timeline import BudgetTimeline
 from zktui.maintenance.state.run_state import MachineState
 from zktui.readers.failures.lookups import LookupMonitor, LookupReader
+from zktui.safety.journal.event import JournalEvent, JournalKind
+from zktui.safety.journal.file import FileJournal, Journal, JournalError
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.collect import read_snapshot
 from zktui.util.crash_report import format_internal_error
 from zktui.util.debug_log import log_crash
 from zktui.util.structs import replace

@@ -2,15 +2,16 @@
 
 from collections.abc import Hashable, Iterator
 
-from zktui.maintenance.engine import give_back
-from zktui.maintenance.engine.finish import fail_run
-from zktui.maintenance.engine.lease_renewal import FORBIDDEN_TIMEOUT
-from zktui.maintenance.model.object_names import LEASE_NAME
-from zktui.maintenance.model.run import NodeStep, RunStatus
+from zktui.maintenance.engine.drain import give_back
+from zktui.maintenance.engine.lifecycle.finish import fail_run
+from zktui.maintenance.engine.lifecycle.lease_renewal import FORBIDDEN_TIMEOUT
+from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.state.intent import IntentVerb
-from zktui.maintenance.state.lease import describe_holder
 from zktui.maintenance.state.run_state import StepContext
 from zktui.maintenance.state.waits import Awaited, Progress
+from zktui.safety.lease.holder import describe_holder
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.object_names import LEASE_NAME
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
 

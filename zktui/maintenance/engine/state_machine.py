@@ -12,44 +12,37 @@ from typing import cast
 from zktui.core.interfaces import EvictionReceipt, Reply, Success
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.engine import (
-    check_waits,
-    cordon_owner,
-    election_budget,
-    evict,
-    exec_steps,
-    extra_uncordons,
-    give_back,
-    hold,
-    lease_renewal,
-    node_steps,
-    open_question,
-    ordinary_pods,
-    protection,
-    remediate,
-    unknown_servers,
-    until,
+from zktui.maintenance.engine import node_steps
+from zktui.maintenance.engine.drain import evict, give_back, ordinary_pods, unknown_servers
+from zktui.maintenance.engine.ensembles.data_check import check_data, fail_if_data_differs
+from zktui.maintenance.engine.ensembles.diagnosis import report_causes
+from zktui.maintenance.engine.ensembles.down_members import release_failed_members
+from zktui.maintenance.engine.ensembles.observe import list_unproven_successors, observe
+from zktui.maintenance.engine.ensembles.quorum_tracker import has_unidentified_member
+from zktui.maintenance.engine.hold import check_waits, exec_steps, hold_step, until
+from zktui.maintenance.engine.hold.node_heartbeat import find_node_to_watch, track_heartbeat
+from zktui.maintenance.engine.lifecycle import election_budget, lease_renewal, open_question
+from zktui.maintenance.engine.lifecycle.finish import (
+    close_run,
+    complete_run,
+    end_run,
+    on_released,
+    release_leases,
+    set_outcome,
 )
-from zktui.maintenance.engine.baseline import track_baseline, track_ready_periods
-from zktui.maintenance.engine.commands import advance_skip, apply_command
-from zktui.maintenance.engine.data_check import check_data, fail_if_data_differs
-from zktui.maintenance.engine.diagnosis import report_causes
-from zktui.maintenance.engine.down_members import release_failed_members
-from zktui.maintenance.engine.finish import close_run, complete_run, end_run, on_released, release_leases, set_outcome
-from zktui.maintenance.engine.node_health import track_health
-from zktui.maintenance.engine.node_heartbeat import find_node_to_watch, track_heartbeat
-from zktui.maintenance.engine.observe import list_unproven_successors, observe
-from zktui.maintenance.engine.outcome import TAKEN_OVER_CODE
-from zktui.maintenance.engine.pause import advance_pause, pause_for_disruption
+from zktui.maintenance.engine.lifecycle.outcome import TAKEN_OVER_CODE
+from zktui.maintenance.engine.lifecycle.pause import advance_pause, pause_for_disruption
+from zktui.maintenance.engine.nodes import cordon_owner, protection
+from zktui.maintenance.engine.nodes.baseline import track_baseline, track_ready_periods
+from zktui.maintenance.engine.nodes.node_health import track_health
 from zktui.maintenance.engine.poll_interval import compute_poll_delay
-from zktui.maintenance.engine.quorum_tracker import has_unidentified_member
+from zktui.maintenance.engine.requests import extra_uncordons, remediate
+from zktui.maintenance.engine.requests.commands import advance_skip, apply_command
 from zktui.maintenance.engine.stalls import fail_if_stalled
-from zktui.maintenance.gates.down_ensembles import list_silent_ensembles
-from zktui.maintenance.gates.exec_checks import is_outage_accepted
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.plan import Plan
-from zktui.maintenance.model.run import CommandKind, JournalKind, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, PodRun, PodStep, Run
+from zktui.maintenance.rules.exec_checks import is_outage_accepted
+from zktui.maintenance.rules.waived_ensembles import list_silent_ensembles
 from zktui.maintenance.state.effects import (
     AnnotateNode,
     CommandInput,
@@ -72,8 +65,12 @@ from zktui.maintenance.state.effects import (
 from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.journal import IN_DOUBT_OUTCOME
 from zktui.maintenance.state.journal_metadata import plan_to_json
-from zktui.maintenance.state.lease import MAX_RENEWAL_AGE
 from zktui.maintenance.state.run_state import MachineState, StepContext
+from zktui.safety.journal.event import JournalKind
+from zktui.safety.lease.holder import MAX_RENEWAL_AGE
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.object_names import RUN_ANNOTATION
+from zktui.safety.snapshot.scope import SnapshotScope
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 
@@ -126,7 +123,7 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
             _on_journal_failure(ctx, reason)
             return
 
-    ctx.update_run(release_locked=hold.get_release_delay(ctx) > 0)
+    ctx.update_run(release_locked=hold_step.get_release_delay(ctx) > 0)
     _schedule_next(ctx, read_now=not isinstance(event, SnapshotInput) and not _is_hold_renewal(ctx, event))
 
 

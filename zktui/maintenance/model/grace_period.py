@@ -6,22 +6,14 @@ and write for its full grace period. For other pods, zero means the same as in k
 """
 
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict, RemedyKind
+from zktui.maintenance.model.plan import DrainAction, PodDrainVerdict
+from zktui.safety.model.finding import Finding, FindingLevel, RemedyKind
 from zktui.util.structs import replace
 
 ZERO_GRACE_MESSAGE = (
     "--grace-period 0 is unsafe for ZooKeeper. The pod is deleted while its server still runs, "
     "so a second server with the same myid could start"
 )
-
-
-def resolve_grace_period(options: Options, *, is_server: bool) -> int | None:
-    """Return the grace period in seconds for evicting a pod, or None to use the pod's own.
-
-    `is_server` marks a ZooKeeper server of any ensemble. The review blocks a run that would evict a server with 0.
-    However, a server may have arrived since the review, and a resume does not repeat the review.
-    """
-    return None if is_server and options.grace_period == 0 else options.grace_period
 
 
 def without_zero_grace(options: Options) -> Options:

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 from zktui.core.discovery.detect import detect_server, runs_keeper
 from zktui.core.kube.objects import Pod
-from zktui.maintenance.model.unknown_servers import create_tracker, is_related
+from zktui.safety.model.unknown_servers import create_tracker, is_related
 
 KEEPER_CODE = "clickhouse-keeper"
 _INSTALLATION_LABELS = (

@@ -1,32 +1,21 @@
-"""The options of a run, and their presentation as flags and in the wizard, the review and the report.
-
-This module imports little else from zktui, because the command line is parsed before anything else is loaded.
-"""
+"""The options of a run, and their presentation as flags and in the wizard, the review and the report."""
 
 import enum
 import re
 import shlex
 from collections.abc import Callable
-from typing import Self
+from typing import Self, override
 
 from msgspec import Struct
 
-from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.maintenance.model.reboot_command import RebootUse, find_reboot_use
+from zktui.safety.model.options import StopOptions
 from zktui.util.structs import replace
 
 ELECTIONS_CODE = "elections"
 """The acknowledgment code that accepts further elections without a pause. `--yes` implies it."""
-NO_LANDING_CODE = "no-landing"
-"""The code for a member that fits only on its own node. `--yes` acknowledges it, so that the run does not pause."""
-NO_RETURN_CODE = "no-return"
-"""The code for a member that fits on no other node, and that its own node would not take back."""
-NEW_NODE_CODE = "new-node"
-"""The code that lets a member wait for a node that an autoscaler is to add, with --until replaced."""
-TWO_WAITING_CODE = "two-waiting"
-"""The code that lets a member wait for a new node, so that another one can leave the same node after it."""
-TERMINATING_NODE_CODE = "terminating-node"
-"""The code that lets a run drain a node which another program has tainted for termination."""
+BUDGET_NEVER_CODE = "budget-never"
+"""Acknowledges that the run waits for a pod whose PDB can never allow its eviction. `--yes` also does."""
 NEW_NODE_TIMEOUT = 600.0
 """The seconds for which a member waits for a new node before its old one is given back."""
 
@@ -106,13 +95,13 @@ class NodeCheck(enum.StrEnum):
     )
     AGENTS = CheckSpec(
         name="agents",
-        applies=lambda options: options.has_work or options.hold != NO_HOLD,
+        applies=lambda options: options.holds_node,
         phase=CheckPhase.BEFORE_UNCORDON,
         risk="Pods may be scheduled on a broken node, and the next node may break in the same way.",
     )
     CAPACITY = CheckSpec(
         name="capacity",
-        applies=lambda options: options.until is Until.REPLACED,
+        applies=lambda options: options.deletes_node,
         phase=CheckPhase.BEFORE_NEXT_NODE,
         risk="The next node is deleted although the cluster is already smaller, or its new nodes are broken.",
     )
@@ -142,35 +131,17 @@ class ExecCommand(Struct, frozen=True):
         return "ExecCommand(...)"
 
 
-class Options(Struct, frozen=True):
+class Options(StopOptions, frozen=True):
     """The options of kubectl drain, under the same names, and zktui's own options."""
 
-    grace_period: int | None = None
-    """Seconds for each pod to terminate; None uses the pod's own."""
     timeout: float = 0.0
     """Seconds that each wait without a limit of its own may last. 0 means no limit."""
-    delete_emptydir_data: bool = False
     ignore_daemonsets: bool = False
     force: bool = False
     """Also evict pods that no controller will recreate."""
     pod_selector: str = ""
     skip_wait_for_delete_timeout: int = 0
     """Stop waiting for a terminating pod this many seconds after its deletionTimestamp. 0 waits for all pods."""
-    accept_outage: bool = False
-    """Allow evicting a voter that even the healthy ensemble cannot spare, as with one or two voters.
-
-    Such an eviction is an outage.
-    """
-    spare: int | None = None
-    """Voters to keep beyond a quorum, capped at what the healthy ensemble can spare.
-
-    None means 1 with five or more voters, else 0.
-    """
-    dwell: float | None = None
-    """The stabilization period: seconds that a rejoined member must serve before the next one is evicted.
-
-    None means syncLimit x tickTime.
-    """
     hold: Hold = Hold()
     keep_node: bool | None = None
     """Whether to protect every node that has this run's cordon from autoscalers, even after the run, or none.
@@ -181,8 +152,6 @@ class Options(Struct, frozen=True):
     """Keep a client session on each member during the run, to measure client impact."""
     probe_writes: bool = False
     """Make the probe sessions write too, each to its own ephemeral znode under the root."""
-    acknowledged: frozenset[str] = frozenset()
-    """The codes of the findings that the user has acknowledged."""
     exec: ExecCommand | None = None
     """The command that runs on this machine for each drained node."""
     until: Until | None = None
@@ -190,13 +159,21 @@ class Options(Struct, frozen=True):
     hold_timeout: float = 1800.0
     """Seconds that `exec` and `until` together, and each node check, may take on one node. 0 means no limit."""
     no_wait_for: frozenset[NodeCheck] = frozenset()
-    yes: bool = False
-    """Whether --yes was given, for the report. What it implies is in `acknowledged` and `hold`."""
 
     @property
-    def compares_data(self) -> bool:
-        """Whether the members' data is compared when one rejoins."""
-        return DATA_DIFFERS not in self.acknowledged
+    @override
+    def holds_node(self) -> bool:
+        return self.hold != NO_HOLD or self.has_work
+
+    @property
+    @override
+    def deletes_node(self) -> bool:
+        return self.until is Until.REPLACED
+
+    @property
+    @override
+    def checks_capacity(self) -> bool:
+        return NodeCheck.CAPACITY in self.node_checks
 
     @property
     def has_work(self) -> bool:

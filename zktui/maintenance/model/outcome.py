@@ -7,7 +7,7 @@ from typing import Any
 from msgspec import Struct, to_builtins
 
 from zktui.core.advice.crowding import CrowdedNode
-from zktui.maintenance.model.client_sessions import JSON_KEY, SessionCount
+from zktui.safety.model.client_sessions import JSON_KEY, SessionCount
 from zktui.util.text import format_count, format_duration, summarize_names
 
 MAX_LISTED_NODES = 10

@@ -8,117 +8,22 @@ import enum
 from msgspec import Struct
 
 from zktui.core.kube.objects import PodKey
-from zktui.core.zookeeper.types import EnsembleKey, ServerMode
-from zktui.maintenance.model.client_impact import ClientImpact
+from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.options import CheckPhase, HoldKind, NodeCheck, Options
+from zktui.safety.model.client_impact import ClientImpact
+from zktui.safety.model.finding import (
+    Finding,
+    FindingLevel,
+)
+from zktui.safety.model.placement import PlannedMember
 from zktui.util.text import format_count
 
 GATE_CLOSED_CODE = "gate-closed"
 """The code of the finding that a run would have to wait before evicting its first member."""
 CONTROL_PLANE_WAIT_CODE = "control-plane-not-ready"
-OUTAGE_CODE = "outage"
-UPGRADE_CODE = "upgrade"
-VOLATILE_DATA_CODE = "emptydir-data"
-
-
-class FindingLevel(enum.StrEnum):
-    INFO = "info"
-    WARN = "warn"
-    """The run can start, but the user should know about this."""
-    STOP = "stop"
-    """The run cannot start, or the pod cannot be evicted, in the current state and with these options."""
-
-
-class ActionKind(enum.StrEnum):
-    UNCORDON = "uncordon"
-    OVERRIDE = "override"
-    ABORT = "abort"
-    CREATE_BUDGET = "create-budget"
-    """Create a PodDisruptionBudget that allows one disruption for the ensemble `target` (namespace/name)."""
-    OUT_OF_SERVICE = "out-of-service"
-    """Taint the dead node `target` so that its pods are released. The node must be powered off."""
-    IN_SERVICE = "in-service"
-    """Remove the out-of-service taint from the node `target` once it is back."""
-    DISCARD_MEMBER = "discard-member"
-    """Delete the pod `target` (namespace/name) and its PVCs, which are bound to a permanently lost node."""
 
 
 NODE_NOT_FOUND_CODE = "node-not-found"
-POWERED_OFF_CONFIRMATION = "powered off"
-"""The text that the user must type before a node is declared out of service."""
-
-
-class Action(Struct, frozen=True):
-    """An action that would open a gate or resolve a finding. The wizard offers it on a key."""
-
-    kind: ActionKind
-    target: str
-    text: str
-    confirmation: str = ""
-    """The text that the user must type to confirm the action, or "" if a key press is enough."""
-    leader: str | None = None
-    """The member whose data a recreated member would copy, if it is known."""
-
-
-class RemedyKind(enum.StrEnum):
-    """The kind of remedy that opens a gate or resolves a finding."""
-
-    CLUSTER_CHANGE = "change"
-    """Something in the cluster has to change."""
-    OPTION = "option"
-    """The run needs different options."""
-    CONFIRMATION = "word"
-    """The user has to type a confirmation."""
-    PERMISSION = "right"
-    """A permission to read the evidence is missing, which implies nothing about the ensemble's health."""
-
-    @property
-    def is_user_choice(self) -> bool:
-        """Whether the remedy is only a decision by the user."""
-        return self in (RemedyKind.OPTION, RemedyKind.CONFIRMATION)
-
-
-class Finding(Struct, frozen=True):
-    """One result of a review. `remedy` describes the option, command or action that would resolve it."""
-
-    level: FindingLevel
-    text: str
-    remedy: str = ""
-    code: str = ""
-    """A stable identifier for scripts, such as daemonset, emptydir, unmanaged, no-landing or two-budgets."""
-    needs_acknowledgment: bool = False
-    """Whether a run can start only once this code is in `Options.acknowledged`."""
-    action: Action | None = None
-    """The action that zktui can take on request to resolve the finding."""
-    remedy_kind: RemedyKind = RemedyKind.CLUSTER_CHANGE
-    command: str = ""
-    """The command line contained in `remedy`, if any."""
-    ensemble: EnsembleKey | None = None
-    """For a stop that keeps members from restarting, whose members they are."""
-    flag: str | None = None
-    """The switch that resolves the finding, if one does."""
-
-    @classmethod
-    def to_acknowledge(cls, level: FindingLevel, text: str, remedy: str, code: str) -> Finding:
-        """Return a finding that keeps a run from starting until `--acknowledge` names its code."""
-        return cls(level, text, remedy, code, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION)
-
-    @classmethod
-    def to_allow_with(cls, flag: str, text: str, code: str) -> Finding:
-        """Return a stop that this switch lifts."""
-        return cls(FindingLevel.STOP, text, f"use {flag}", code, remedy_kind=RemedyKind.OPTION, flag=flag)
-
-    @property
-    def resume_flags(self) -> tuple[str, ...]:
-        """The arguments with which a run goes on despite the finding. Empty if there are none."""
-        if self.needs_acknowledgment:
-            return format_acknowledgment(self.code)
-        return (self.flag,) if self.flag is not None else ()
-
-
-def format_acknowledgment(*codes: str) -> tuple[str, ...]:
-    """Return the arguments that acknowledge these codes."""
-    return tuple(argument for code in codes for argument in ("--acknowledge", code))
 
 
 class DrainAction(enum.StrEnum):
@@ -135,75 +40,6 @@ class PodDrainVerdict(Struct, frozen=True):
     pod: PodKey
     action: DrainAction
     findings: tuple[Finding, ...] = ()
-
-
-class Placement(Struct, frozen=True):
-    """The nodes that could take a member at its step of the plan. Without any, the member waits for the uncordon."""
-
-    nodes: tuple[str, ...]
-    rejections: tuple[tuple[str, str], ...] = ()
-    """A (node, reason) pair for every node that cannot take the member."""
-    pinned: bool = False
-    """Whether the member's volume is bound to the drained node, so that it can be scheduled only there."""
-    caveat: str = ""
-    """A description of failed reads that could still rule out `nodes`, or that alone leave it empty."""
-    replaced: tuple[str, ...] = ()
-    """Those of `nodes` that the run will have deleted by then. Each stands for its replacement."""
-
-    @property
-    def is_known(self) -> bool:
-        """Whether a node fits, or none does for a known reason. Each evaluated node is in `nodes` or `rejections`."""
-        return bool(self.nodes or (self.rejections and not self.caveat))
-
-    @property
-    def needs_uncordon(self) -> bool:
-        return not self.nodes
-
-    @property
-    def destinations(self) -> tuple[str, ...]:
-        """The nodes as they are named to users."""
-        return tuple(f"replacement of {name}" if name in self.replaced else name for name in self.nodes)
-
-
-class PendingUntil(enum.StrEnum):
-    """What ends the wait of a member that no other node can take. The values appear in JSON."""
-
-    UNCORDON = "uncordon"
-    """The run uncordons the member's node."""
-    USER_UNCORDON = "user-uncordon"
-    """The run leaves the node cordoned."""
-    REPLACEMENT = "replacement"
-    """The node is deleted, and its replacement joins."""
-    NEW_NODE = "new-node"
-    """An autoscaler adds a node for the Pending pod. The old node is kept meanwhile, and given back if none comes."""
-
-
-class PlannedMember(Struct, frozen=True):
-    """A member that the plan evicts, as it was at the review."""
-
-    ensemble: EnsembleKey
-    pod: PodKey
-    mode: ServerMode
-    """The mode at the review. The eviction order is decided again before each step."""
-    voter: bool
-    placement: Placement
-    allowed_before: int | None = None
-    """The simulated disruptionsAllowed right before the eviction, or None if no PDB covers the member."""
-    findings: tuple[Finding, ...] = ()
-    connections: int | None = None
-    """The number of clients connected to the member itself, according to its `srvr`, or None if unreported."""
-    watches: int | None = None
-    """The number of watches set through the member, or None if `mntr` is disabled."""
-    ephemerals: int | None = None
-    """The number of ephemeral znodes of the sessions on this member, or None if `cons` or `dump` is disabled.
-
-    They are lost only if a session does not reach another member within its timeout. `mntr` is no substitute, because
-    it counts those of the whole ensemble.
-    """
-    gates: tuple[Gate, ...] = ()
-    """The gates at the review. Most will have changed by the time the member is evicted."""
-    pending_until: PendingUntil | None = None
-    """What the member waits for, or None if another node can take it."""
 
 
 class NodePlan(Struct, frozen=True):
@@ -373,88 +209,3 @@ class Plan(Struct, frozen=True):
             for other in node.others:
                 findings += other.findings
         return tuple(findings)
-
-
-class GateName(enum.StrEnum):
-    BUDGET = "budget"
-    QUORUM = "quorum"
-    NO_ROLLOUT = "return"
-    SCHEDULABLE = "landing"
-    SETTLED = "settled"
-    ALONE = "alone"
-
-    @property
-    def label(self) -> str:
-        """What the gate checks, as shown to users. The value is the name in flags, JSON and journals."""
-        return _GATE_LABELS[self]
-
-
-_GATE_LABELS = {
-    GateName.BUDGET: "PDB",
-    GateName.QUORUM: "Quorum",
-    GateName.NO_ROLLOUT: "No rollout",
-    GateName.SCHEDULABLE: "Schedulable",
-    GateName.SETTLED: "Previous member in sync",
-    GateName.ALONE: "No other maintenance",
-}
-
-
-class GateStatus(enum.StrEnum):
-    OK = "ok"
-    WAITING = "waiting"
-    """Closed, but expected to open without intervention."""
-    BLOCKED = "blocked"
-    """Closed until someone intervenes."""
-
-
-class Gate(Struct, frozen=True):
-    """One precondition for evicting one pod, with its status and evidence."""
-
-    name: GateName
-    status: GateStatus
-    evidence: str
-    at: float
-    """The time at which the evidence was requested. Its age is `now - at`."""
-    remedy: str = ""
-    action: Action | None = None
-    remedy_kind: RemedyKind = RemedyKind.CLUSTER_CHANGE
-    command: str = ""
-    """The command line contained in `remedy`, if any."""
-    progress: tuple[float, float] | None = None
-    """The elapsed and required seconds, if the gate only waits for time to pass."""
-    closed_since: float | None = None
-    """The time since which the gate has been continuously closed, or None while it is OK."""
-    overridden: bool = False
-    final: bool = False
-    """Whether the gate cannot be overridden."""
-    is_unread: bool = False
-    """Whether it is closed because a read has failed."""
-    fits_own_node: bool = False
-    """Whether it is closed only because the member would wait for the uncordon, which the plan did not foresee."""
-    awaits_new_node: bool = False
-    """Whether the member, once evicted, waits for a new node while its own is kept."""
-    resume_flags: tuple[str, ...] = ()
-    """The arguments of `zktui resume` that would open the gate, if any would."""
-    code: str | None = None
-    """The code of the risk that the gate stands for, if `zktui restart` lets the user accept that risk."""
-
-    @classmethod
-    def blocked_until(cls, action: Action, name: GateName, evidence: str, at: float, code: str | None = None) -> Gate:
-        """Return a gate that is blocked until the user takes this action."""
-        kind = RemedyKind.CONFIRMATION if action.kind is ActionKind.OVERRIDE else RemedyKind.CLUSTER_CHANGE
-        remedy = action.text
-        return cls(name, GateStatus.BLOCKED, evidence, at, remedy=remedy, action=action, remedy_kind=kind, code=code)
-
-    @property
-    def is_open(self) -> bool:
-        return self.status is GateStatus.OK or self.overridden
-
-    @property
-    def names_itself(self) -> bool:
-        """Whether the evidence starts with the gate's label, as in "PDB zk-pdb allows 0 disruptions"."""
-        return self.evidence.startswith(f"{self.name.label} ")
-
-    @property
-    def summary(self) -> str:
-        """The gate's label and its evidence."""
-        return self.evidence if self.names_itself else f"{self.name.label}: {self.evidence}"

@@ -5,39 +5,24 @@ Times named `at` and `since` are monotonic seconds. `timestamp` is seconds since
 """
 
 import enum
-from collections.abc import Mapping
-from typing import NamedTuple
 
 from msgspec import Struct
 
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.client_sessions import SessionCount
-from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.node_checks import Baseline, CheckWait, NodeCheckResult
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import NodeCheck, Options
 from zktui.maintenance.model.outcome import RestoredValues, RunOutcome, UnplannedEvent
-from zktui.maintenance.model.plan import Action, Gate, GateName, GateStatus, Plan
-from zktui.maintenance.model.unknown_servers import ReplacementTracker
+from zktui.maintenance.model.plan import Plan
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.client_sessions import SessionCount
+from zktui.safety.model.eviction_result import EvictionOutcome
+from zktui.safety.model.finding import Action
+from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.model.unknown_servers import ReplacementTracker
 from zktui.util.text import format_duration
-
-JsonValue = str | int | float | bool | None | list["JsonValue"] | dict[str, "JsonValue"]
-
-
-class RunStatus(enum.StrEnum):
-    READY = "ready"
-    """Planned, but not started."""
-    RUNNING = "running"
-    PAUSED = "paused"
-    DONE = "done"
-    ABORTED = "aborted"
-    FAILED = "failed"
-
-    @property
-    def has_ended(self) -> bool:
-        return self in (RunStatus.DONE, RunStatus.ABORTED, RunStatus.FAILED)
 
 
 class NodeStep(enum.StrEnum):
@@ -119,17 +104,6 @@ class PodStep(enum.StrEnum):
     def is_finished(self) -> bool:
         """Whether the run has no more work on the original pod."""
         return self.is_deleted or self in (PodStep.SKIPPED, PodStep.IGNORED)
-
-
-class EvictionRejection(NamedTuple):
-    """The API server's last refusal of a pod's eviction."""
-
-    message: str
-    budget_version: str
-    """The resourceVersion of the pod's PDB at that time."""
-
-
-NO_REJECTION = EvictionRejection(message="", budget_version="")
 
 
 class PodRun(Struct, frozen=True):
@@ -416,106 +390,8 @@ class UnfinishedRun(Struct, frozen=True):
     """The nodes in `cordoned` that are not Ready."""
 
 
-class JournalKind(enum.StrEnum):
-    """The kinds of events in journals. The values are stored, and docs/reference/json.md describes each."""
-
-    PLAN = "plan"
-    ACQUIRE = "claim"
-    RENEW = "renew"
-    RELEASE = "release"
-    CORDON = "cordon"
-    UNCORDON = "uncordon"
-    GATE = "gate"
-    OVERRIDE = "override"
-    EVICT = "evict"
-    REPLY = "reply"
-    DELETED = "gone"
-    SCHEDULED = "placed"
-    REJOINED = "rejoined"
-    DRAINED = "drained"
-    HOLD = "hold"
-    VERIFIED = "verified"
-    EXEC = "exec"
-    EXEC_END = "exec-end"
-    WORK = "work"
-    NODE = "node"
-    CHECK = "check"
-    QUORUM = "quorum"
-    POLL = "poll"
-    BUDGET = "budget"
-    SESSIONS = "sessions"
-    PAUSE = "pause"
-    RESUME = "resume"
-    SKIP = "skip"
-    NOTE = "note"
-    REMEDIATE = "act"
-    TOTALS = "proof"
-    DONE = "done"
-    FAILED = "failed"
-    ABORT = "abort"
-
-    # Only drills write these.
-    DRILL = "drill"
-    WAIT = "wait"
-    KILL = "kill"
-    STOPPED = "stopped"
-    ELECTED = "elected"
-    RESTARTED = "restarted"
-    READY = "ready"
-    TEST_ZNODE = "mark"
-    DELETE = "delete"
-    CREATE = "create"
-    RECREATED = "applied"
-    ALL_UP = "whole"
-    DATA = "data"
-    CLEARED = "cleared"
-    FINISH = "finish"
-    RESULT = "result"
-    REFUSED = "refused"
-
-    UNKNOWN = "unknown"
-    """Stands for any other kind that is read, such as one of a later release. It is never written."""
-
-
 ORDINARY_NOTE_CODES = ("other-pods", "leader-changed")
 """The notes of a healthy run that its progress shows, so that they are not routine."""
-_POLL_KINDS = (JournalKind.RENEW, JournalKind.POLL)
-
-
-class JournalEvent(Struct, frozen=True):
-    """One line of the journal. It is appended before the effect that it announces is carried out."""
-
-    seq: int
-    timestamp: float
-    kind: JournalKind
-    text: str
-    """A line for people. Its wording changes between releases, so programs use `kind`, `code` and `data`."""
-    node: str = ""
-    pod: str = ""
-    uid: str = ""
-    data: Mapping[str, JsonValue] = {}
-    is_routine: bool = False
-    """Whether it is a wait or an ordinary step between two results."""
-    version: int | None = None
-    """The format of the journal file that begins with this event."""
-
-    def is_shown(self, *, verbose: bool) -> bool:
-        """Return whether a run's progress lists the event. Polls and checks of nothing are only for programs."""
-        if not self.is_routine:
-            return True
-        has_checked_nothing = self.data.get("detail") == ""
-        return verbose and self.kind not in _POLL_KINDS and not has_checked_nothing
-
-    @property
-    def is_outcome(self) -> bool:
-        """Whether the text is the outcome of a run that has ended or is left unattended."""
-        return "cordoned" in self.data
-
-    @property
-    def code(self) -> str:
-        """What the event reports, where `kind` is too general. Empty if none is recorded."""
-        code = self.data.get("code")
-        return code if isinstance(code, str) else ""
 
 
 class BudgetSample(Struct, frozen=True):

@@ -1,6 +1,6 @@
 """The emphasis of a run's events and of its outcome, which the commands and the UI share."""
 
-from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.util.document import TextStyle
 
 _EVENT_STYLES = {

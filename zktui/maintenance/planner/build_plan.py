@@ -11,35 +11,32 @@ from dataclasses import dataclass, field
 from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.types import Ensemble, ServerRole
-from zktui.maintenance.gates.capacity_check import is_replacement_awaited
-from zktui.maintenance.gates.data_loss import can_leave_host_path, find_volatile_data, is_on_host_path, is_only_copy
-from zktui.maintenance.gates.down_ensembles import find_down_stop, is_ensemble_down, is_stopped_without_quorum
-from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
-from zktui.maintenance.gates.foreign_disruptions import list_waived_nodes
-from zktui.maintenance.gates.remediations import build_out_of_service_action
-from zktui.maintenance.gates.schedulable import LandingInput
 from zktui.maintenance.model.keeper import KEEPER_CODE
 from zktui.maintenance.model.options import HoldKind, Options
-from zktui.maintenance.model.plan import (
-    NODE_NOT_FOUND_CODE,
-    DrainAction,
-    Finding,
-    FindingLevel,
-    Gate,
-    NodePlan,
-    Plan,
-    PlannedMember,
-    PodDrainVerdict,
-)
-from zktui.maintenance.model.unknown_servers import UNKNOWN_SERVER_CODE
-from zktui.maintenance.planner.clients import assess_client_impact, check_sessions, find_shortest_session_timeout
+from zktui.maintenance.model.plan import NODE_NOT_FOUND_CODE, DrainAction, NodePlan, Plan, PodDrainVerdict
 from zktui.maintenance.planner.failure_domains import check_crowding, check_zones
 from zktui.maintenance.planner.gate_forecast import find_closed_gate
 from zktui.maintenance.planner.members_first import explain_members_first
 from zktui.maintenance.planner.node_order import count_elections, describe_order_reason, order_nodes
 from zktui.maintenance.planner.pdb_deadlock import find_deadlocks, find_preemptions
 from zktui.maintenance.planner.pending_members import explain_pending, explain_shared_wait
-from zktui.maintenance.planner.preflight import (
+from zktui.maintenance.planner.simulation import SimulatedMove, Simulation
+from zktui.maintenance.rules.drain_filters import DrainSelection, classify_pods
+from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
+from zktui.maintenance.state.node_annotations import get_cordon_run_id
+from zktui.safety.gates.data_loss import can_leave_host_path, find_volatile_data, is_on_host_path, is_only_copy
+from zktui.safety.gates.down_ensembles import find_down_stop, is_ensemble_down, is_stopped_without_quorum
+from zktui.safety.gates.evaluate import GateInput, evaluate_gates
+from zktui.safety.gates.foreign_disruptions import list_waived_nodes
+from zktui.safety.gates.outlook import is_replacement_awaited
+from zktui.safety.gates.repairs import build_out_of_service_action
+from zktui.safety.gates.schedulable import LandingInput
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.gate import Gate
+from zktui.safety.model.placement import PlannedMember
+from zktui.safety.model.unknown_servers import UNKNOWN_SERVER_CODE
+from zktui.safety.review.clients import assess_client_impact, check_sessions, find_shortest_session_timeout
+from zktui.safety.review.preflight import (
     check_autoscalers,
     check_ensemble,
     check_lease,
@@ -48,12 +45,8 @@ from zktui.maintenance.planner.preflight import (
     check_permissions,
     check_termination,
 )
-from zktui.maintenance.planner.simulation import SimulatedMove, Simulation
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
-from zktui.maintenance.snapshot.drain_filters import DrainSelection, classify_pods
-from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
-from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
-from zktui.maintenance.state.node_annotations import get_cordon_run_id
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
+from zktui.safety.snapshot.scheduling.scheduling_state import SchedulingState, build_scheduling_state
 from zktui.util.natsort import natural_sort_key
 from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names

@@ -13,8 +13,8 @@ from zktui.core.advice.crowding import SPREAD_ACTION, find_crowded_nodes
 from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.quorum_verifier import is_quorum
 from zktui.core.zookeeper.types import VoterView
-from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.maintenance.planner.simulation import Simulation
+from zktui.safety.model.finding import Finding, FindingLevel
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 

@@ -10,31 +10,21 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from zktui.core.kube.objects import DisruptionBudget, Lease, Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode, VoterView
-from zktui.maintenance.gates.down_ensembles import is_crashed
-from zktui.maintenance.gates.evaluate import GateInput, evaluate_gates
-from zktui.maintenance.gates.foreign_disruptions import (
-    find_foreign_disruptions,
-    format_terminating_code,
-    list_waived_nodes,
-)
-from zktui.maintenance.gates.restart_checks import RESTART_CODES
-from zktui.maintenance.gates.schedulable import LandingInput
-from zktui.maintenance.model.object_names import LEASE_NAME
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import (
-    GATE_CLOSED_CODE,
-    DrainAction,
-    Finding,
-    FindingLevel,
-    Gate,
-    GateName,
-    NodePlan,
-    PlannedMember,
-)
+from zktui.maintenance.model.plan import GATE_CLOSED_CODE, DrainAction, NodePlan
 from zktui.maintenance.model.single_pod_budgets import MEMBER_NEEDS_NODE_CODE
 from zktui.maintenance.planner.members_first import list_pods_after_members
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
-from zktui.maintenance.snapshot.drain_filters import BUDGET_WAITS_CODE
+from zktui.maintenance.rules.drain_filters import BUDGET_WAITS_CODE
+from zktui.safety.gates.down_ensembles import is_crashed
+from zktui.safety.gates.evaluate import GateInput, evaluate_gates
+from zktui.safety.gates.foreign_disruptions import find_foreign_disruptions, format_terminating_code, list_waived_nodes
+from zktui.safety.gates.restart_checks import RESTART_CODES
+from zktui.safety.gates.schedulable import LandingInput
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.gate import Gate, GateName
+from zktui.safety.model.object_names import LEASE_NAME
+from zktui.safety.model.placement import PlannedMember
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.util.structs import replace
 
 LATER_GATE_CLOSED_CODE = "later-gate-closed"

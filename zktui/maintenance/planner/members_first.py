@@ -6,15 +6,16 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_single_pod_budget
 from zktui.maintenance.model.keeper import is_keeper
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, NodePlan
+from zktui.maintenance.model.plan import DrainAction, NodePlan
 from zktui.maintenance.model.single_pod_budgets import (
     MEMBER_FIRST_CODE,
     MEMBER_NEEDS_NODE_CODE,
     MEMBERS_FIRST_AFTER,
     STRANDED_TIMEOUT,
 )
-from zktui.maintenance.model.unknown_servers import find_server_evidence
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.unknown_servers import find_server_evidence
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.util.text import format_age, summarize_names
 
 

@@ -9,7 +9,7 @@ from msgspec import Struct
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import is_indispensable
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerMode
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.natsort import natural_sort_key
 from zktui.util.text import summarize_names
 

@@ -8,13 +8,13 @@ from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, fail
 from zktui.core.kube.labels import parse_selector
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.errors import NoNodesError
 from zktui.maintenance.model.plan import Plan
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.collect import read_ensemble_pods, read_snapshot
-from zktui.maintenance.snapshot.placement import find_placement, find_unfit_nodes
-from zktui.maintenance.snapshot.scheduling_state import build_drain_state
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.safety.model.errors import NoNodesError
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.collect import read_ensemble_pods, read_snapshot
+from zktui.safety.snapshot.scheduling.placement import find_placement, find_unfit_nodes
+from zktui.safety.snapshot.scheduling.scheduling_state import build_drain_state
+from zktui.safety.snapshot.scope import SnapshotScope
 from zktui.util.natsort import natural_sort_key
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Node, Pod
-from zktui.maintenance.snapshot.placement import find_free_node, is_replaced, iter_candidate_nodes
-from zktui.maintenance.snapshot.scheduling_state import SchedulingState
+from zktui.safety.snapshot.scheduling.placement import find_free_node, is_replaced, iter_candidate_nodes
+from zktui.safety.snapshot.scheduling.scheduling_state import SchedulingState
 from zktui.util.structs import replace
 
 

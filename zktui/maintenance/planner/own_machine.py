@@ -6,8 +6,9 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, NodePlan
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.model.plan import DrainAction, NodePlan
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 
 OWN_MACHINE_CODE = "own-machine"
 MAX_HOSTNAME_LENGTH = 63

@@ -4,13 +4,14 @@ from collections.abc import Iterator, Sequence
 
 from zktui.core.kube.objects import DisruptionBudget, Pod
 from zktui.core.kube.pdb import predict_eviction
-from zktui.maintenance.model.acknowledgment import require_acknowledgment
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.drain_filters import DrainSelection
-from zktui.maintenance.snapshot.placement import find_first_node, iter_preemption_nodes, may_preempt
-from zktui.maintenance.snapshot.scheduling_state import SchedulingState
+from zktui.maintenance.model.plan import DrainAction
+from zktui.maintenance.rules.drain_filters import DrainSelection
+from zktui.safety.model.acknowledgment import require_acknowledgment
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.scheduling.placement import find_first_node, iter_preemption_nodes, may_preempt
+from zktui.safety.snapshot.scheduling.scheduling_state import SchedulingState
 from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names
 

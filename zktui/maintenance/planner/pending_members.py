@@ -2,11 +2,12 @@
 
 from collections.abc import Iterator, Sequence
 
-from zktui.maintenance.gates.outlook import Outlook, ReturnObstacle, format_no_return_code
-from zktui.maintenance.gates.phrases import describe_pending_until
-from zktui.maintenance.model.options import NEW_NODE_CODE, NO_LANDING_CODE, TWO_WAITING_CODE, NodeCheck, Options
-from zktui.maintenance.model.plan import Finding, FindingLevel, PendingUntil
+from zktui.maintenance.model.options import NodeCheck, Options
 from zktui.maintenance.planner.simulation import SimulatedMove
+from zktui.safety.gates.outlook import Outlook, ReturnObstacle, format_no_return_code
+from zktui.safety.gates.phrases import describe_pending_until
+from zktui.safety.model.finding import NEW_NODE_CODE, NO_LANDING_CODE, TWO_WAITING_CODE, Finding, FindingLevel
+from zktui.safety.model.placement import PendingUntil
 from zktui.util.text import format_age, join_names
 
 

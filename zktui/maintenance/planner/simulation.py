@@ -13,17 +13,17 @@ from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_evi
 from zktui.core.zookeeper.quorum import QuorumHealth, resolve_voter_view
 from zktui.core.zookeeper.quorum_verifier import compute_margin, min_quorum_size
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerMode, ServerRole, VoterView
-from zktui.maintenance.gates.capacity_check import build_replacement_node, is_replacement_awaited
-from zktui.maintenance.gates.down_ensembles import is_crashed, is_ensemble_down
-from zktui.maintenance.gates.outlook import Drain, Outlook, find_outlook
 from zktui.maintenance.model.options import HoldKind, Options, Until
-from zktui.maintenance.model.plan import DrainAction, PendingUntil, Placement, PlanStep, PlanStepKind
+from zktui.maintenance.model.plan import DrainAction, PlanStep, PlanStepKind
 from zktui.maintenance.planner.other_pods import place_other_pods
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.drain_filters import DrainSelection
-from zktui.maintenance.snapshot.node_binding import is_bound_to_node
-from zktui.maintenance.snapshot.placement import find_placement, find_unfit_nodes
-from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
+from zktui.maintenance.rules.drain_filters import DrainSelection
+from zktui.safety.gates.down_ensembles import is_crashed, is_ensemble_down
+from zktui.safety.gates.outlook import Drain, Outlook, build_replacement_node, find_outlook, is_replacement_awaited
+from zktui.safety.model.placement import PendingUntil, Placement
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.scheduling.node_binding import is_bound_to_node
+from zktui.safety.snapshot.scheduling.placement import find_placement, find_unfit_nodes
+from zktui.safety.snapshot.scheduling.scheduling_state import SchedulingState, build_scheduling_state
 from zktui.util.structs import replace
 
 LOOKAHEAD_NODES = 4

@@ -5,30 +5,24 @@ from collections.abc import Iterator, Sequence
 from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.node_checks import (
+from zktui.maintenance.model.node_checks import CheckStatus
+from zktui.maintenance.model.options import NodeCheck, Options, Until
+from zktui.maintenance.model.plan import CONTROL_PLANE_WAIT_CODE, DrainAction, NodePlan, Plan
+from zktui.maintenance.model.reboot_command import RebootUse
+from zktui.maintenance.rules.drain_filters import classify_pods
+from zktui.maintenance.rules.node_checks import (
     check_control_plane,
     is_control_plane,
     is_needed_for_api,
     list_control_plane,
 )
-from zktui.maintenance.gates.workload_check import list_workloads
-from zktui.maintenance.model.node_checks import CheckStatus, Workload
-from zktui.maintenance.model.options import NodeCheck, Options, Until
-from zktui.maintenance.model.plan import (
-    CONTROL_PLANE_WAIT_CODE,
-    DrainAction,
-    Finding,
-    FindingLevel,
-    NodePlan,
-    Plan,
-    RemedyKind,
-)
-from zktui.maintenance.model.reboot_command import RebootUse
-from zktui.maintenance.model.unknown_servers import find_server_evidence
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.drain_filters import classify_pods
-from zktui.maintenance.snapshot.scope import CheckScope
+from zktui.maintenance.rules.workload_check import list_workloads
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
+from zktui.safety.model.finding import Finding, FindingLevel, RemedyKind
+from zktui.safety.model.unknown_servers import find_server_evidence
+from zktui.safety.model.workload import Workload
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.scope import CheckScope
 from zktui.util.structs import replace
 from zktui.util.text import summarize_names
 

@@ -7,19 +7,13 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.report.as_json import to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import AFTER_RUN_KEY, STATUS_UNATTENDED, RunReport, build_report
-from zktui.maintenance.state.journal import (
-    NewerJournalError,
-    append_after_end,
-    group_journals,
-    has_live_writer,
-    parse_journal_name,
-    parse_line,
-)
+from zktui.maintenance.state.journal import group_journals, parse_journal_name
 from zktui.maintenance.state.migrate import upgrade_journal
+from zktui.safety.journal.event import JournalEvent, JournalKind
+from zktui.safety.journal.file import NewerJournalError, append_after_end, has_live_writer, parse_line
 from zktui.util.atomic_file import write_atomically
 from zktui.util.errors import UsageError
 from zktui.util.structs import replace

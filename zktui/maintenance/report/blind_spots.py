@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
-from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.util.text import format_duration, format_time
 
 _ENDINGS: dict[str, str] = {JournalKind.ABORT: "after an abort", JournalKind.FAILED: "after a failure"}

@@ -3,13 +3,14 @@
 from collections.abc import Iterator
 
 from zktui.core.kube.unstructured import get_nested, get_objects, get_string, get_text
-from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.node_work import describe_versions
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.run import ORDINARY_NOTE_CODES, JournalEvent
+from zktui.maintenance.model.run import ORDINARY_NOTE_CODES
 from zktui.maintenance.report.cells import EMPTY_CELL, describe_events
 from zktui.maintenance.report.model import EvictionRecord, NodeTimeline, RunReport
 from zktui.maintenance.report.node_work import describe_evidence
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.model.eviction_result import EvictionOutcome
 from zktui.util.document import (
     BULLET,
     WARNING,

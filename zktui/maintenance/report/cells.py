@@ -3,8 +3,8 @@
 import re
 from collections.abc import Iterable, Iterator
 
-from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.report.repeats import group_repeats, mask_durations
+from zktui.safety.journal.event import JournalEvent
 from zktui.util.document import Paragraph, Styled, TextStyle
 from zktui.util.text import format_time
 

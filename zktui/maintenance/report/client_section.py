@@ -4,11 +4,11 @@ from collections.abc import Iterator, Sequence
 
 from zktui.core.interfaces import ProbeGap, ProbeSession
 from zktui.core.kube.unstructured import get_text
-from zktui.maintenance.model.client_impact import PROBE_LIMITS, LingerCoverage
 from zktui.maintenance.report.blind_spots import format_period
 from zktui.maintenance.report.cells import EMPTY_CELL, format_repeats, to_time_cell
 from zktui.maintenance.report.model import RunReport
 from zktui.maintenance.report.repeats import group_repeats, mask_durations
+from zktui.safety.model.client_impact import PROBE_LIMITS, LingerCoverage
 from zktui.util.document import Paragraph, Section, Styled, Table, TableColumn, Text, TextStyle, build_section
 from zktui.util.structs import replace
 from zktui.util.text import format_duration

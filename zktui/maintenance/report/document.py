@@ -23,8 +23,8 @@ from zktui.maintenance.report.probe_gaps import describe_longest_gap
 from zktui.maintenance.report.quorum_section import build_quorum_section
 from zktui.maintenance.state.inferred_outcome import NO_END_MESSAGE
 from zktui.maintenance.state.journal_metadata import format_given_flags, parse_context, to_connection_flags
-from zktui.maintenance.state.lease import parse_holder
 from zktui.maintenance.state.next_steps import list_next_steps
+from zktui.safety.lease.holder import parse_holder
 from zktui.util.document import (
     BULLET,
     WARNING,

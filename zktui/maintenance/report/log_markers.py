@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 
-from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.safety.journal.event import JournalEvent, JournalKind
 lazy from zktui.maintenance.report.archive import salvage_events
 
 MARKER_KINDS = frozenset(

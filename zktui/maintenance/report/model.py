@@ -18,7 +18,6 @@ from zktui.core.kube.unstructured import (
     get_strings,
 )
 from zktui.maintenance.model.outcome import MAX_LISTED_NODES, RunOutcome
-from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue, RunStatus
 from zktui.maintenance.report.blind_spots import (
     BlindSpot,
     count_remote_parts,
@@ -39,6 +38,8 @@ from zktui.maintenance.report.outages import (
 )
 from zktui.maintenance.report.session_counts import collect_session_counts
 from zktui.maintenance.state.inferred_outcome import infer_outcome
+from zktui.safety.journal.event import JournalEvent, JournalKind, JsonValue
+from zktui.safety.lease.run_header import RunStatus
 from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
 

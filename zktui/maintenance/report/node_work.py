@@ -9,7 +9,7 @@ from zktui.core.kube.unstructured import get_string
 from zktui.maintenance.model.node_checks import CheckStatus, NodeCheckResult
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome, describe_node
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
+from zktui.safety.journal.event import JournalEvent, JournalKind, JsonValue
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
 

@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from zktui.core.kube.unstructured import Unstructured, get_float, get_items, get_string
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
 

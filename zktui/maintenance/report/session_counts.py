@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 
 from zktui.core.kube.unstructured import get_objects
-from zktui.maintenance.model.client_sessions import JSON_KEY, SessionCount
-from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.safety.journal.event import JournalEvent, JournalKind
+from zktui.safety.model.client_sessions import JSON_KEY, SessionCount
 from zktui.util.structs import replace
 
 

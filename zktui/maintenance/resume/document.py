@@ -6,11 +6,12 @@ from collections.abc import Collection, Iterator, Sequence
 
 from zktui.core.advice import command_hints
 from zktui.core.cache.view import ClusterView
-from zktui.maintenance.engine.quorum_tracker import describe_quorum
+from zktui.maintenance.engine.ensembles.quorum_tracker import describe_quorum
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, UnfinishedRun
 from zktui.maintenance.resume.from_journals import JournaledRun
-from zktui.maintenance.state.lease import LEASE_SECONDS, RENEW_INTERVAL, parse_holder
+from zktui.safety.lease.holder import LEASE_SECONDS, RENEW_INTERVAL, parse_holder
+from zktui.safety.lease.run_header import RunStatus
 from zktui.util.document import (
     WARNING,
     Block,

@@ -13,17 +13,15 @@ from msgspec import Struct
 
 from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
-from zktui.maintenance.model.run import JournalEvent, NodeRun, RunStatus
+from zktui.maintenance.model.run import NodeRun
 from zktui.maintenance.resume.restore import may_be_cordoned_by_run
-from zktui.maintenance.state.journal import (
-    JournalError,
-    group_journals,
-    has_live_writer,
-    iter_journal_lines,
-    parse_line,
-)
-from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, find_context, to_connection_flags
-from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
+from zktui.maintenance.state.journal import group_journals
+from zktui.maintenance.state.journal_metadata import find_context, to_connection_flags
+from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
+from zktui.safety.journal.context import CONTEXT_KEY
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.journal.file import JournalError, has_live_writer, iter_journal_lines, parse_line
+from zktui.safety.lease.run_header import LeaseRecordError, RunStatus
 
 ENDED_MARKER_SUFFIX = ".over"
 MAX_RECENT_RUNS = 20

@@ -18,18 +18,12 @@ from zktui.core.advice import command_hints
 from zktui.core.interfaces import Clock, ClusterContext, KubeClient, Rejection, Reply, Success
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.engine.exec_steps import describe_result
+from zktui.maintenance.engine.hold.exec_steps import describe_result
 from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult
-from zktui.maintenance.model.object_names import (
-    LEASE_NAME,
-    PRIMARY_NAMESPACE_ANNOTATION,
-    RUN_ANNOTATION,
-    STATE_ANNOTATION,
-)
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.outcome import RestoredValues
 from zktui.maintenance.model.read_errors import ReadFailure, to_read_failure
-from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeRun, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import NodeRun, UnfinishedRun
 from zktui.maintenance.resume.from_journals import JournaledRun, list_journaled_runs, list_last_records, mark_ended
 from zktui.maintenance.resume.restore import (
     describe_next_step,
@@ -41,21 +35,17 @@ from zktui.maintenance.resume.restore_work import is_command_needed, may_be_runn
 from zktui.maintenance.resume.stopped_runs import skip_finished_nodes
 from zktui.maintenance.state.exec_files import load_command
 from zktui.maintenance.state.exec_process import NOT_FOUND, read_attempt_result
-from zktui.maintenance.state.journal import (
-    JournalError,
-    find_last_state,
-    group_journals,
-    has_holder,
-    has_live_writer,
-    list_run_journals,
-    read_journal,
-)
+from zktui.maintenance.state.journal import find_last_state, group_journals, has_holder, list_run_journals, read_journal
 from zktui.maintenance.state.journal_metadata import is_same_context
-from zktui.maintenance.state.lease import LEASE_SECONDS, parse_holder, parse_operation_kind
-from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, NewerRecordError, decode_record
+from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION, format_protection_removal
 from zktui.maintenance.state.node_annotations import find_restored_values, may_have_run_cordon
 from zktui.maintenance.state.stored_ensemble import list_workloads
+from zktui.safety.journal.event import JournalEvent, JournalKind
+from zktui.safety.journal.file import JournalError, has_live_writer
+from zktui.safety.lease.holder import LEASE_SECONDS, parse_holder, parse_operation_kind
+from zktui.safety.lease.run_header import LeaseRecordError, NewerRecordError, RunStatus
+from zktui.safety.model.object_names import LEASE_NAME, PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.util.structs import replace
 
 MAX_LOCAL_RUNS = 5

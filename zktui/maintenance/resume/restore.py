@@ -10,14 +10,12 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.eviction_result import KUBECTL_RETRY_DELAY
 from zktui.maintenance.model.node_work import NodeCommandResult
 from zktui.maintenance.model.options import HoldKind, Options
 from zktui.maintenance.model.plan import NodePlan, Plan
-from zktui.maintenance.model.run import JournalEvent, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run
 from zktui.maintenance.model.single_pod_budgets import MEMBER_NEEDS_NODE_CODE
 from zktui.maintenance.resume.restore_work import describe_next_work, restore_finished_work, restore_work
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.journal import EvictionStatus
 from zktui.maintenance.state.lease_record import LeaseRecord
@@ -33,6 +31,10 @@ from zktui.maintenance.state.run_state import (
     UserRequests,
 )
 from zktui.maintenance.state.waits import Awaited, WaitKey
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.eviction_result import KUBECTL_RETRY_DELAY
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.structs import replace
 from zktui.util.text import format_duration, join_names
 

@@ -11,10 +11,11 @@ from zktui.maintenance.model.node_work import (
     WorkOutcome,
 )
 from zktui.maintenance.model.options import Options, Until
-from zktui.maintenance.model.run import JournalEvent, JournalKind, NodeRun, NodeStep
+from zktui.maintenance.model.run import NodeRun, NodeStep
 from zktui.maintenance.report.node_work import NodeEvidence, collect_evidence
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import LeaseRecord
+from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.util.structs import replace
 
 

@@ -4,12 +4,14 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from zktui.core.advice import command_hints
 from zktui.core.kube.objects import Lease, Node
-from zktui.maintenance.model.object_names import STATE_ANNOTATION
-from zktui.maintenance.model.plan import Finding, FindingLevel, Plan
-from zktui.maintenance.model.run import NodeRun, NodeStep, RunStatus
+from zktui.maintenance.model.plan import Plan
+from zktui.maintenance.model.run import NodeRun, NodeStep
 from zktui.maintenance.resume.restore import list_remaining_nodes, may_be_cordoned_by_run
-from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
+from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
 from zktui.maintenance.state.run_history import find_finished_since, list_maintained_nodes
+from zktui.safety.lease.run_header import LeaseRecordError, RunStatus
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.object_names import STATE_ANNOTATION
 from zktui.util.structs import replace
 from zktui.util.text import format_count, summarize_names
 

@@ -11,34 +11,32 @@ from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, failure_reason
 from zktui.core.kube.objects import Lease, Node, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
-from zktui.maintenance.model.errors import (
-    CommandMissingError,
-    ConfirmationMissingError,
-    RunStartError,
-    RunStillHeldError,
-)
-from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Options, Until
-from zktui.maintenance.model.plan import Finding, FindingLevel, Plan
-from zktui.maintenance.model.run import NodeRun, NodeStep, RunStatus, UnfinishedRun
-from zktui.maintenance.model.unknown_servers import DATA_LOSS_CODE
+from zktui.maintenance.model.plan import Plan
+from zktui.maintenance.model.run import NodeRun, NodeStep, UnfinishedRun
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.own_machine import OwnMachine, check_own_machine
 from zktui.maintenance.planner.work_checks import CONTROL_PLANE_CODE, LOCAL_VOLUME_CODE, add_work_findings, check_until
 from zktui.maintenance.resume.from_leases import LeasedRun, TakeoverStatus, can_be_ended, list_cordoned_nodes
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
 from zktui.maintenance.resume.restore_work import change_options, is_command_needed
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
-from zktui.maintenance.snapshot.collect import read_snapshot
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.rules.drain_filters import build_eviction_test
 from zktui.maintenance.state.exec_process import has_run_other_command
 from zktui.maintenance.state.journal import get_eviction_status, get_journal_path, list_run_journals
-from zktui.maintenance.state.lease import parse_holder, parse_operation_kind, unfinished_run_reason
 from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.maintenance.state.past_evictions import collect_evictions
 from zktui.maintenance.state.run_state import MachineState
 from zktui.maintenance.state.stored_ensemble import ensemble_from_json, get_statefulset_names, list_namespaces
+from zktui.safety.lease.holder import parse_holder, parse_operation_kind, unfinished_run_reason
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import CommandMissingError, ConfirmationMissingError, RunStartError, RunStillHeldError
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.object_names import LEASE_NAME, RUN_ANNOTATION
+from zktui.safety.model.unknown_servers import DATA_LOSS_CODE
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.safety.snapshot.collect import read_snapshot
+from zktui.safety.snapshot.scope import SnapshotScope
 from zktui.util.structs import replace
 from zktui.util.text import format_duration, to_sentence
 
@@ -255,7 +253,12 @@ class RunLoader:
         ensembles = await self._read_ensembles(record, allow_missing=False)
         names = list_remaining_nodes(record)
         scope = SnapshotScope(
-            ensembles, names, for_gates=True, exhaustive=True, for_drain_filters=True, permissions_for=record.options
+            ensembles,
+            names,
+            for_gates=True,
+            exhaustive=True,
+            for_drain_filters=True,
+            permissions_for=build_eviction_test(record.options),
         )
         snapshot = await read_snapshot(self._cluster, self._members, self._clock, scope)
 

@@ -3,11 +3,10 @@
 Only names, codes and enum values are recorded. Texts can quote a server or a plugin, and --exec can hold a secret.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
 from zktui.core.interfaces import NoResponse, Rejection
-from zktui.core.kube.objects import PodKey
-from zktui.maintenance.model.plan import Gate, Plan
+from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.model.run import Run
 from zktui.maintenance.state.effects import (
     AnnotateNode,
@@ -30,23 +29,8 @@ from zktui.maintenance.state.effects import (
     TaintNode,
     TimerInput,
 )
+from zktui.safety.monitor.gate_log import GateLog
 from zktui.util.debug_log import engine_log, is_enabled
-
-
-class GateLog:
-    """Records each gate's verdict when it changes."""
-
-    def __init__(self) -> None:
-        self._verdicts: dict[tuple[PodKey, str], str] = {}
-
-    def update(self, pod: PodKey, gates: Iterable[Gate]) -> None:
-        if not is_enabled():
-            return
-        for gate in gates:
-            verdict = f"{gate.status}, overridden" if gate.overridden else f"{gate.status}"
-            if self._verdicts.get((pod, gate.name)) != verdict:
-                self._verdicts[pod, gate.name] = verdict
-                engine_log.debug("gate %s for %s: %s", gate.name, pod.name, verdict)
 
 
 class RunLog:

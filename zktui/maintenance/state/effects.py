@@ -9,9 +9,10 @@ from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.kube.objects import DisruptionBudget, Lease, Node, PodKey, Taint, VolumeClaim
 from zktui.maintenance.model.node_work import NodeCommandResult
 from zktui.maintenance.model.options import ExecCommand
-from zktui.maintenance.model.run import JournalEvent, RunCommand
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.model.run import RunCommand
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.scope import SnapshotScope
 
 
 class ReadSnapshot(Struct, frozen=True):

@@ -21,7 +21,7 @@ from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.state.exec_files import create_private_file, get_output_path, get_status_path
 from zktui.maintenance.state.exec_output import MAX_KEPT_BYTES, OutputReader, format_header, trim_output
-from zktui.maintenance.state.journal import has_live_writer
+from zktui.safety.journal.file import has_live_writer
 from zktui.util.bounded_read import open_regular_file
 
 KILL_DELAY = 10.0

@@ -4,8 +4,9 @@ from collections.abc import Sequence
 
 from zktui.core.kube.unstructured import get_objects, get_string, get_strings
 from zktui.maintenance.model.outcome import RunOutcome
-from zktui.maintenance.model.run import JournalEvent, NodeStep
+from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.state.node_annotations import select_autoscaler_values
+from zktui.safety.journal.event import JournalEvent
 
 NO_END_MESSAGE = "The program ended before the run did."
 """The `message` in the JSON report of a run whose journal has no end. Stored reports pin it."""

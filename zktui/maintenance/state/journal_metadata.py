@@ -5,15 +5,13 @@ The cluster context is written into the first line.
 
 import shlex
 from collections.abc import Mapping, Sequence
-from urllib.parse import urlsplit
 
 from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import get_string, get_strings
-from zktui.maintenance.model.client_impact import ClientImpact
 from zktui.maintenance.model.options import (
+    BUDGET_NEVER_CODE,
     ELECTIONS_CODE,
-    NO_LANDING_CODE,
     OPTION_SPECS_BY_FIELD,
     ExecCommand,
     Hold,
@@ -22,9 +20,11 @@ from zktui.maintenance.model.options import (
     Options,
     Until,
 )
-from zktui.maintenance.model.run import JournalEvent, JsonValue
-from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
 from zktui.maintenance.state.run_state import MachineState
+from zktui.safety.journal.context import CONTEXT_KEY, strip_credentials
+from zktui.safety.journal.event import JournalEvent, JsonValue
+from zktui.safety.model.client_impact import ClientImpact
+from zktui.safety.model.finding import NO_LANDING_CODE
 
 _IMPLIED_BY_YES = frozenset({ELECTIONS_CODE, BUDGET_NEVER_CODE, NO_LANDING_CODE})
 
@@ -136,22 +136,6 @@ def format_given_flags(options: Mapping[str, JsonValue]) -> list[str]:
     return format_option_flags(given)
 
 
-CONTEXT_KEY = "place"
-"""The key of the cluster context in the data of a journal's first line. It is optional."""
-
-
-def context_to_json(context: ClusterContext) -> dict[str, JsonValue]:
-    """Encode the context's names without any credentials, which some users embed in the server URL."""
-    fields: dict[str, JsonValue] = {
-        "context": context.name,
-        "server": _strip_credentials(context.server),
-        "namespace": context.namespace,
-        "kubeconfig": context.kubeconfig,
-        "demo": context.demo,
-    }
-    return {key: value for key, value in fields.items() if value}
-
-
 def find_context(events: Sequence[JournalEvent]) -> ClusterContext | None:
     """Return the cluster context of the journal's newest part, or None if no event records one."""
     for event in reversed(events):
@@ -191,10 +175,4 @@ def is_same_context(first: ClusterContext | None, second: ClusterContext | None)
     """
     if first is None or second is None or first.name != second.name:
         return False
-    return _strip_credentials(first.server) == _strip_credentials(second.server)
-
-
-def _strip_credentials(server: str) -> str:
-    parts = urlsplit(server)
-    _, _, host = parts.netloc.rpartition("@")
-    return parts._replace(netloc=host, query="", fragment="").geturl()
+    return strip_credentials(first.server) == strip_credentials(second.server)

@@ -15,9 +15,11 @@ from zktui.maintenance.model.node_checks import Baseline, PoolRecord
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome
 from zktui.maintenance.model.options import HoldKind, NodeCheck, Until
 from zktui.maintenance.model.outcome import UnplannedEvent
-from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import JsonValue, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.state.intent import Intent
+from zktui.safety.journal.event import JsonValue
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName
 
 
 class _Stored(Struct, rename="camel", omit_defaults=True):

@@ -9,21 +9,19 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from msgspec import UNSET, Struct, ValidationError, convert, to_builtins
+from msgspec import UNSET, Struct, convert, to_builtins
 from msgspec.structs import asdict, astuple
 
 from zktui.core.kube.objects import Lease, NodeInfo, PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.peer_paths import PathResult, PathResults, PathStatus, PeerPath
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.node_checks import Agent, Baseline, PoolRecord, Workload
+from zktui.maintenance.model.node_checks import Agent, Baseline, PoolRecord
 from zktui.maintenance.model.node_work import NodeCommandResult, NodeHealth, NodeWork
-from zktui.maintenance.model.object_names import PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.model.options import ExecCommand, Hold, Options
 from zktui.maintenance.model.outcome import UnplannedEvent
-from zktui.maintenance.model.plan import DrainAction, GateName, NodePlan, PodDrainVerdict
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, RunStatus
-from zktui.maintenance.model.unknown_servers import ReplacementTracker
+from zktui.maintenance.model.plan import DrainAction, NodePlan, PodDrainVerdict
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep
 from zktui.maintenance.state.intent import Intent
 from zktui.maintenance.state.lease_format import (
     StoredChecks,
@@ -35,9 +33,19 @@ from zktui.maintenance.state.lease_format import (
     StoredTracker,
     StoredWork,
 )
-from zktui.maintenance.state.migrate import RECORD_VERSION, upgrade_record
+from zktui.maintenance.state.migrate import upgrade_record
 from zktui.maintenance.state.run_state import MachineState
 from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
+from zktui.safety.lease.run_header import (
+    RECORD_VERSION,
+    LeaseRecordError,
+    RunStatus,
+    decode_state,
+)
+from zktui.safety.model.gate import GateName
+from zktui.safety.model.object_names import PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.safety.model.unknown_servers import ReplacementTracker
+from zktui.safety.model.workload import Workload
 from zktui.util.structs import replace
 from zktui.util.text import format_size
 
@@ -47,14 +55,6 @@ MAX_RECORDED_UNPLANNED = 20
 MAX_RECORDED_PATHS = 60
 """The most failed election paths that a record keeps. Five voters have no more."""
 PLACEHOLDER_UID = "00000000-0000-0000-0000-000000000000"
-
-
-class LeaseRecordError(Exception):
-    """The annotation is not a valid record, or comes from a newer zktui. The message is one sentence."""
-
-
-class NewerRecordError(LeaseRecordError):
-    """The record was written by a newer zktui, so only that version may continue the run."""
 
 
 class LeaseRecord(Struct, frozen=True, kw_only=True):
@@ -341,25 +341,7 @@ def find_record_size_error(text: str, node_count: int) -> str:
 
 def decode_record(text: str) -> LeaseRecord:
     """Decode the state annotation. Any invalid content raises `LeaseRecordError`."""
-    try:
-        document: Any = json.loads(text)
-        _require_supported_version(document)
-        return _decode_run(convert(upgrade_record(document), StoredRun))
-    except LeaseRecordError as error:
-        raise type(error)(f"Cannot load the run's state: {error}.") from error
-    except (ValueError, ValidationError, KeyError, TypeError, AttributeError, RecursionError) as error:
-        reason = str(error) if isinstance(error, ValidationError) else f"{type(error).__name__}: {error}"
-        raise LeaseRecordError(f"The run's state is corrupted ({reason[:160]}).") from error
-
-
-def _require_supported_version(document: Any) -> None:
-    version = document["v"]
-    if isinstance(version, int) and version > RECORD_VERSION:
-        raise NewerRecordError(
-            f"it was written by a newer zktui (state version {version}; supported up to {RECORD_VERSION})"
-        )
-    if version not in range(1, RECORD_VERSION + 1):
-        raise LeaseRecordError(f"unsupported version {version!r}")
+    return decode_state(text, lambda document: _decode_run(convert(upgrade_record(document), StoredRun)))
 
 
 def _decode_run(stored: StoredRun) -> LeaseRecord:

@@ -11,13 +11,11 @@ from zktui.core.kube.pod_labels import infer_template_labels
 from zktui.core.kube.unstructured import get_float, get_items, get_strings
 from zktui.core.zookeeper.quorum_verifier import majority_size
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
-from zktui.maintenance.model.run import JournalEvent, JournalKind, JsonValue
 from zktui.maintenance.state.inferred_outcome import infer_outcome
+from zktui.safety.journal.event import JournalEvent, JournalKind, JsonValue
+from zktui.safety.journal.file import JOURNAL_VERSION
+from zktui.safety.lease.run_header import RECORD_VERSION
 from zktui.util.structs import replace
-
-RECORD_VERSION = 5
-JOURNAL_VERSION = 2
-"""Raise a version with each change that a reader of the previous one would reject or misread, and convert it here."""
 
 
 def upgrade_record(record: dict[str, Any]) -> dict[str, Any]:

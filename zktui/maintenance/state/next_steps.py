@@ -2,9 +2,9 @@
 
 from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.advice.crowding import SPREAD_ACTION
-from zktui.maintenance.model.object_names import SAVED_AUTOSCALER_ANNOTATION
 from zktui.maintenance.model.outcome import RestoredValues, RunOutcome
 from zktui.maintenance.state.node_annotations import select_autoscaler_values
+from zktui.safety.model.object_names import SAVED_AUTOSCALER_ANNOTATION
 from zktui.util.document import Hint
 
 UNCORDON_CONDITION = "only when the node is back up and nobody works on it"

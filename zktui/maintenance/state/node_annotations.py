@@ -11,8 +11,8 @@ from collections.abc import Mapping
 
 from zktui.core.kube.objects import FIELD_MANAGER, Node
 from zktui.core.kube.unstructured import get_mapping
-from zktui.maintenance.model.object_names import RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
 from zktui.maintenance.model.outcome import RestoredValues
+from zktui.safety.model.object_names import RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
 
 AUTOSCALER_ANNOTATIONS = {
     "cluster-autoscaler.kubernetes.io/scale-down-disabled": "true",

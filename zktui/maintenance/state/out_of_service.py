@@ -11,12 +11,12 @@ from collections.abc import Iterable, Iterator
 from msgspec import Struct
 
 from zktui.core.advice import command_hints
-from zktui.core.kube.objects import Node, Taint
-from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLevel
+from zktui.core.kube.objects import Node
 from zktui.maintenance.state.effects import TaintNode
-from zktui.maintenance.state.lease import parse_holder
+from zktui.safety.gates.repairs import OUT_OF_SERVICE_TAINT, is_out_of_service
+from zktui.safety.lease.holder import parse_holder
+from zktui.safety.model.finding import Action, ActionKind, Finding, FindingLevel
 
-OUT_OF_SERVICE_TAINT = Taint("node.kubernetes.io/out-of-service", "NoExecute", "nodeshutdown")
 OUT_OF_SERVICE_ANNOTATION = "zktui/out-of-service"
 """Holds the id of the run that tainted the node or, outside a run, the user's identity."""
 
@@ -45,12 +45,6 @@ def list_out_of_service(nodes: Iterable[Node]) -> tuple[OutOfServiceNode, ...]:
         OutOfServiceNode(node.name, node.uid, node.annotations[OUT_OF_SERVICE_ANNOTATION], node.ready is True)
         for node in nodes
         if is_out_of_service(node) and OUT_OF_SERVICE_ANNOTATION in node.annotations
-    )
-
-
-def is_out_of_service(node: Node) -> bool:
-    return any(
-        (taint.key, taint.effect) == (OUT_OF_SERVICE_TAINT.key, OUT_OF_SERVICE_TAINT.effect) for taint in node.taints
     )
 
 

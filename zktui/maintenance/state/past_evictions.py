@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import get_string
-from zktui.maintenance.model.run import JournalEvent, JournalKind
+from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.util.structs import replace
 
 

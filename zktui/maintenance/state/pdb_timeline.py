@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import BudgetSample
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.structs import replace
 
 MAX_SAMPLES = 4000

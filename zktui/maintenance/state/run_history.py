@@ -12,10 +12,11 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.node_work import WorkOutcome
-from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.model.options import HoldKind
 from zktui.maintenance.model.run import NodeRun, NodeStep
-from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
+from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
+from zktui.safety.lease.run_header import LeaseRecordError
+from zktui.safety.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
 
 HISTORY_ANNOTATION = "zktui/finished"
 MAX_ENTRIES = 20

@@ -12,21 +12,7 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
 from zktui.maintenance.model.node_checks import PoolRecord, ReadyPeriod
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.outcome import EnsembleCondition
-from zktui.maintenance.model.plan import Action, Finding, GateName, PlannedMember
-from zktui.maintenance.model.run import (
-    EvictionRejection,
-    JournalEvent,
-    JournalKind,
-    JsonValue,
-    NodeRun,
-    NodeStep,
-    PodRun,
-    PodStep,
-    Run,
-    RunStatus,
-)
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run
 from zktui.maintenance.state.effects import (
     AnnotateNode,
     AppendEvent,
@@ -44,6 +30,16 @@ from zktui.maintenance.state.effects import (
 from zktui.maintenance.state.intent import Intent
 from zktui.maintenance.state.node_annotations import get_cordon_run_id, may_have_run_cordon
 from zktui.maintenance.state.waits import Awaited, Progress, WaitKey
+from zktui.safety.gates.rejoin import StablePeriod
+from zktui.safety.journal.event import JournalEvent, JournalKind, JsonValue
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.eviction_result import EvictionRejection
+from zktui.safety.model.finding import Action, Finding
+from zktui.safety.model.gate import GateName
+from zktui.safety.model.pause_reason import PauseReason
+from zktui.safety.model.placement import PlannedMember
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.scope import SnapshotScope
 from zktui.util.structs import replace, takes_fields_of, takes_key_and_fields_of
 
 ACTIVE_POLL_INTERVAL = 0.5
@@ -75,16 +71,6 @@ class QuorumObservation(Struct, frozen=True):
     """Whether the run's progress has said so."""
 
 
-class StablePeriod(Struct, frozen=True):
-    """A period in which a member was continuously observed serving and caught up. Times are monotonic seconds."""
-
-    since: float
-    last_seen: float
-    """The time of the latest query that the member answered."""
-    ready: bool
-    """Whether the pod was also Ready at that time."""
-
-
 class Heartbeat(Struct, frozen=True):
     """The observed state of the kubelet's Lease for a node that was held."""
 
@@ -99,16 +85,6 @@ class Heartbeat(Struct, frozen=True):
     unavailable: bool = False
     """The Lease cannot be read or never existed."""
     overridden: bool = False
-
-
-@dataclass(frozen=True, slots=True)
-class PauseReason:
-    """A condition for which a run pauses once, or which it reports once. Equality ignores `text`."""
-
-    code: str
-    subject: str
-    """The subject that distinguishes reasons with the same code, such as a node name or a pod UID."""
-    text: str = field(compare=False)
 
 
 class WatchedMember(Struct, frozen=True):

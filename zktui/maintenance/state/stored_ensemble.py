@@ -11,7 +11,7 @@ from zktui.core.kube.objects import OwnerReference, StatefulSet
 from zktui.core.kube.pod_labels import build_lasting_selector
 from zktui.core.kube.unstructured import get_mapping
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
-from zktui.maintenance.model.run import JsonValue
+from zktui.safety.journal.event import JsonValue
 
 
 def owner_groups_to_json(ensemble: Ensemble) -> JsonValue:

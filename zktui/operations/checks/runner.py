@@ -5,8 +5,6 @@ from collections.abc import Collection, Iterable, Sequence
 from zktui.core.advice.command_hints import format_zktui
 from zktui.core.diagnosis.rules.splits import can_advise_resuming
 from zktui.core.zookeeper.standalone import describe_separate_data
-from zktui.maintenance.gates.data_loss import format_data_loss_code
-from zktui.maintenance.gates.restart_checks import DATA_DIFFERS_COST, DATA_LOSS_COST, SPLIT_COST, describe_restart_cost
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import (
     WHOLE_ENSEMBLE,
@@ -35,6 +33,8 @@ from zktui.operations.checks.rules.process_failure import check_process_failure
 from zktui.operations.checks.rules.sanity import check_sanity, list_skipped_write_checks
 from zktui.operations.checks.rules.storage import check_storage
 from zktui.operations.checks.tutorial_commands import adapt_command
+from zktui.safety.gates.data_loss import format_data_loss_code
+from zktui.safety.gates.restart_checks import DATA_DIFFERS_COST, DATA_LOSS_COST, SPLIT_COST, describe_restart_cost
 from zktui.util.structs import replace
 from zktui.util.text import to_sentence
 

@@ -7,14 +7,14 @@ from typing import Protocol
 
 from zktui.core.inspection.probes import list_scripts
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.snapshot.cluster_snapshot import Observation, ScriptKey
-from zktui.maintenance.snapshot.restart_facts import RestartFacts
 from zktui.operations.checks.inventory.collect import InventoryClients, collect_inventory
 from zktui.operations.checks.inventory.drain_preview import MaintenanceReviewer, preview_drain
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Chapter, CheckReport
 from zktui.operations.checks.rules.health import HEALTH_CHAPTERS
 from zktui.operations.checks.runner import run_checks
+from zktui.safety.snapshot.cluster_snapshot import Observation, ScriptKey
+from zktui.safety.snapshot.restart_facts import RestartFacts
 from zktui.util.structs import replace
 
 ProgressCallback = Callable[[Ensemble, str], None]

@@ -1,10 +1,10 @@
 """The previews and results of drills."""
 
-from zktui.maintenance.model.plan import GateStatus
-from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
 from zktui.operations.summary import Obstacle, ObstacleCode, OperationPreview, OperationResult, build_gate_paragraph
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.model.gate import GateStatus
 from zktui.util.document import BULLET, FAILED, Command, Fields, Paragraph, build_section
 from zktui.util.text import format_count, format_duration, join_names, to_sentence
 

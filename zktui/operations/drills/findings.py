@@ -3,13 +3,13 @@
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Pod
-from zktui.maintenance.engine.monitor import MemberMonitor
-from zktui.maintenance.gates.restart_checks import check_restart_facts, check_restarts
-from zktui.maintenance.gates.splits import FINAL_SPLIT_CODES
-from zktui.maintenance.model.plan import Finding
-from zktui.maintenance.snapshot.dependencies import Restart
-from zktui.maintenance.snapshot.restart_facts import InspectionClients, RestartFacts, read_restart_facts
 from zktui.operations.drills.model import DrillClients
+from zktui.safety.gates.restart_checks import check_restart_facts, check_restarts
+from zktui.safety.gates.splits import FINAL_SPLIT_CODES
+from zktui.safety.model.finding import Finding
+from zktui.safety.monitor.member_monitor import MemberMonitor
+from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.snapshot.restart_facts import InspectionClients, RestartFacts, read_restart_facts
 
 
 def check_latest_poll(

@@ -16,23 +16,23 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND, Process, filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble, ServerMode
-from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
-from zktui.maintenance.gates.no_rollout import check_node_ready
-from zktui.maintenance.gates.restart_checks import require_acknowledged
-from zktui.maintenance.gates.rollout_in_progress import describe_active_update
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import JournalEvent, JournalKind
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.dependencies import Restart
-from zktui.maintenance.snapshot.recreation import describe_update_in_progress
-from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
-from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError
-from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
-from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.drills.findings import check_latest_poll, review_restarts
 from zktui.operations.drills.model import DrillClients, DrillEventCallback, ProcessOutcome, ProcessReview
 from zktui.operations.drills.restart_watch import RestartWatcher
+from zktui.safety.gates.no_rollout import check_node_ready
+from zktui.safety.gates.restart_checks import require_acknowledged
+from zktui.safety.gates.rollout_in_progress import describe_active_update
+from zktui.safety.journal.event import JournalEvent, JournalKind
+from zktui.safety.journal.file import JOURNAL_ERROR_HINT, FileJournal, JournalError
+from zktui.safety.lease.holder import OperationKind, format_holder, generate_run_id
+from zktui.safety.lease.lock import LeaseLock, lease_conflict_reason
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.monitor.member_monitor import MemberMonitor, create_monitor
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.snapshot.recreation import describe_update_in_progress
+from zktui.safety.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
 

@@ -10,9 +10,10 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.plan import Finding, Gate, GateStatus
-from zktui.maintenance.model.run import JournalEvent
-from zktui.maintenance.state.lease import LeaseObservations
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.lease.holder import LeaseObservations
+from zktui.safety.model.finding import Finding
+from zktui.safety.model.gate import Gate, GateStatus
 
 DrillEventCallback = Callable[[JournalEvent], None]
 """A callback that receives each event of a drill after it is written to the journal."""

@@ -13,19 +13,19 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured, get_replicas, get_text
 from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
-from zktui.maintenance.gates.member_health import describe_difference
-from zktui.maintenance.gates.restart_checks import require_acknowledged
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.plan import Gate
-from zktui.maintenance.model.run import JournalEvent, JournalKind
-from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError
-from zktui.maintenance.state.lease import LEASE_SECONDS, OperationKind, format_holder, generate_run_id
-from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.drills import storage_recovery
 from zktui.operations.drills.model import DrillClients, DrillEventCallback, StorageOutcome, StorageReview
 from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.operations.drills.storage_review import build_kubectl_prefix, evaluate_storage_drill, is_applied_by_zktui
+from zktui.safety.gates.member_health import describe_difference
+from zktui.safety.gates.restart_checks import require_acknowledged
+from zktui.safety.journal.event import JournalEvent, JournalKind
+from zktui.safety.journal.file import JOURNAL_ERROR_HINT, FileJournal, JournalError
+from zktui.safety.lease.holder import LEASE_SECONDS, OperationKind, format_holder, generate_run_id
+from zktui.safety.lease.lock import LeaseLock
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.gate import Gate
+from zktui.safety.monitor.member_monitor import MemberMonitor, create_monitor
 from zktui.util.concurrency import await_despite_cancellation
 from zktui.util.structs import replace
 from zktui.util.text import format_duration

@@ -14,13 +14,13 @@ from zktui.core.kube.unstructured import Unstructured, get_int, get_nested, get_
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.engine.monitor import MemberMonitor
-from zktui.maintenance.gates.member_health import describe_difference
-from zktui.maintenance.gates.phrases import describe_sync_state
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import JournalKind
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.operations.drills.model import DrillClients, ProcessOutcome
+from zktui.safety.gates.member_health import describe_difference
+from zktui.safety.gates.phrases import describe_sync_state
+from zktui.safety.journal.event import JournalKind
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.monitor.member_monitor import MemberMonitor
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.structs import replace, takes_fields_of
 from zktui.util.text import format_duration
 

@@ -4,8 +4,6 @@ from pathlib import Path
 
 from zktui.core.interfaces import ClusterContext
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.restart_checks import require_acknowledged
-from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.operations.drills import kill_process, storage_review
 from zktui.operations.drills.kill_process import ProcessDrill
 from zktui.operations.drills.model import (
@@ -18,6 +16,8 @@ from zktui.operations.drills.model import (
 )
 from zktui.operations.drills.recreate_statefulset import StorageDrill
 from zktui.operations.drills.storage_recovery import DrillRecovery, list_unfinished_drills
+from zktui.safety.gates.restart_checks import require_acknowledged
+from zktui.safety.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.util.structs import replace
 
 

@@ -24,9 +24,9 @@ from zktui.core.kube.unstructured import (
     get_text,
     parse_object,
 )
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import JournalKind
-from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
+from zktui.safety.journal.event import JournalKind
+from zktui.safety.journal.file import JournalError, has_live_writer, read_events
+from zktui.safety.model.errors import RunStartError
 from zktui.util.atomic_file import sync_folder, write_atomically
 from zktui.util.bounded_read import read_regular_file
 
@@ -168,7 +168,7 @@ def is_cleared(recovery: DrillRecovery) -> bool:
     """Return whether the drill's journals record that the data was verified and the test znode was deleted."""
     for path in recovery.folder.glob("*.jsonl"):
         with contextlib.suppress(JournalError):
-            if any(event.kind == JournalKind.CLEARED for event in read_journal(path)):
+            if any(event.kind == JournalKind.CLEARED for event in read_events(path)):
                 return True
     return False
 

@@ -15,18 +15,18 @@ from zktui.core.kube.unstructured import Unstructured, get_bool, get_nested, get
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
-from zktui.maintenance.gates.data_loss import describe_dirs, find_volatile_data
-from zktui.maintenance.gates.rollout_in_progress import describe_active_update, describe_paused_update
-from zktui.maintenance.gates.splits import find_split_stop
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.dependencies import Restart
-from zktui.maintenance.snapshot.member_queries import has_responded
-from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
-from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.drills.findings import check_latest_poll, review_restarts
 from zktui.operations.drills.model import DrillClients, StorageReview
+from zktui.safety.gates.data_loss import describe_dirs, find_volatile_data
+from zktui.safety.gates.rollout_in_progress import describe_active_update, describe_paused_update
+from zktui.safety.gates.splits import find_split_stop
+from zktui.safety.lease.lock import LeaseLock, lease_conflict_reason
+from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.monitor.member_monitor import MemberMonitor, create_monitor
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.snapshot.member_queries import has_responded
+from zktui.safety.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.util.structs import replace
 
 MAX_POLLS = 10

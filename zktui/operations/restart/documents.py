@@ -3,14 +3,15 @@
 from collections.abc import Iterator
 
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.engine.quorum_tally import describe_quorum_loss
-from zktui.maintenance.model.plan import Finding, FindingLevel, Gate
 from zktui.operations.restart.model import EvictionState, RestartResult, RestartReview, RestartStatus
 from zktui.operations.summary import (
     OperationPreview,
     OperationResult,
     build_gate_paragraph,
 )
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.gate import Gate
+from zktui.safety.monitor.quorum_tally import describe_quorum_loss
 from zktui.util.document import Command, Fields, Paragraph, build_section
 from zktui.util.text import format_duration, to_sentence
 

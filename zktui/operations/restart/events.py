@@ -4,7 +4,7 @@ import asyncio
 
 from zktui.core.interfaces import EventRecorder, EventSpec, Reply
 from zktui.core.kube.objects import Pod
-from zktui.maintenance.engine.kube_events import REASON_EVICTED, REASON_VERIFIED
+from zktui.safety.model.object_names import REASON_EVICTED, REASON_VERIFIED
 
 FLUSH_TIMEOUT = 2.0
 

@@ -3,15 +3,6 @@
 from collections.abc import Callable, Sequence
 
 from zktui.core.zookeeper.types import Member, ServerMode
-from zktui.maintenance.engine.monitor import GATE_POLL_INTERVAL, MemberMonitor
-from zktui.maintenance.engine.quorum_tracker import ANNOUNCE_AFTER
-from zktui.maintenance.gates.phrases import describe_eviction_budget
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
-from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import Gate, GateName
-from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
-from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.restart.model import (
     LEADER,
     EvictionState,
@@ -24,6 +15,15 @@ from zktui.operations.restart.model import (
 from zktui.operations.restart.obstacles import describe_remedy, find_obstacles
 from zktui.operations.restart.review import find_member, poll_for_gates
 from zktui.operations.summary import Obstacle, ObstacleCode, ProgressKind
+from zktui.safety.gates.phrases import describe_eviction_budget
+from zktui.safety.lease.lock import LeaseLock
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.eviction_result import EvictionOutcome, classify_reply
+from zktui.safety.model.gate import Gate, GateName
+from zktui.safety.model.options import StopOptions
+from zktui.safety.monitor.member_monitor import GATE_POLL_INTERVAL, MemberMonitor
+from zktui.safety.monitor.quorum_tally import ANNOUNCE_AFTER
+from zktui.safety.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.util.text import format_duration
 
 
@@ -46,7 +46,7 @@ class GatedEviction:
         self._locks = locks
         self._controls = controls
         self._emit = emit
-        self._options = Options(spare=review.request.spare, acknowledged=review.request.acknowledged)
+        self._options = StopOptions(spare=review.request.spare, acknowledged=review.request.acknowledged)
         self._attempts = 0
         self._retry_at = 0.0
         self._rejection: str | None = None

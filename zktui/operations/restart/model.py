@@ -7,10 +7,11 @@ from msgspec import Struct
 
 from zktui.core.interfaces import Clock, DynamicClient, EventRecorder, KubeClient, LogSource, MemberClient, PodExecutor
 from zktui.core.zookeeper.types import Ensemble, Member, ServerMode
-from zktui.maintenance.model.client_sessions import SessionCount
-from zktui.maintenance.model.plan import Finding, Gate
-from zktui.maintenance.state.lease import LeaseObservations
 from zktui.operations.summary import Obstacle, ProgressEvent
+from zktui.safety.lease.holder import LeaseObservations
+from zktui.safety.model.client_sessions import SessionCount
+from zktui.safety.model.finding import Finding
+from zktui.safety.model.gate import Gate
 
 LEADER = "leader"
 """The name that stands for the current leader."""

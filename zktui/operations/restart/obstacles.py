@@ -5,9 +5,10 @@ from collections.abc import Sequence
 from zktui.core.advice import command_hints
 from zktui.core.kube.pdb import EvictionAllowance, predict_eviction
 from zktui.core.zookeeper.types import Member
-from zktui.maintenance.model.plan import OUTAGE_CODE, ActionKind, Gate, GateName, GateStatus, RemedyKind
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.safety.model.finding import OUTAGE_CODE, ActionKind, RemedyKind
+from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.text import capitalize_first
 
 

@@ -6,12 +6,6 @@ from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.types import Member, ServerMode
-from zktui.maintenance.engine.monitor import GATE_POLL_INTERVAL, MemberMonitor
-from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy, is_voter
-from zktui.maintenance.gates.member_health import describe_difference
-from zktui.maintenance.gates.phrases import describe_sync_state
-from zktui.maintenance.gates.splits import describe_split_ending, find_two_leaders_stop
-from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
 from zktui.operations.restart.model import (
     RestartClients,
     RestartControls,
@@ -21,6 +15,12 @@ from zktui.operations.restart.model import (
 )
 from zktui.operations.restart.review import find_member
 from zktui.operations.summary import ProgressKind
+from zktui.safety.gates.data_loss import format_data_loss_code, is_only_copy, is_voter
+from zktui.safety.gates.member_health import describe_difference
+from zktui.safety.gates.phrases import describe_sync_state
+from zktui.safety.gates.splits import describe_split_ending, find_two_leaders_stop
+from zktui.safety.monitor.member_monitor import GATE_POLL_INTERVAL, MemberMonitor
+from zktui.safety.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
 from zktui.util.text import format_duration, summarize_names
 
 FAST_POLL_INTERVAL = 0.2

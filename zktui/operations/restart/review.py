@@ -5,39 +5,30 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 
 from zktui.core.advice import command_hints
 from zktui.core.zookeeper.types import Ensemble, Member
-from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
-from zktui.maintenance.gates.member_restart import format_silent_code, needs_quorum
-from zktui.maintenance.gates.restart_checks import RESTART_CODES, check_restart_facts
-from zktui.maintenance.gates.splits import FINAL_SPLIT_CODES
-from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
-from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import (
-    OUTAGE_CODE,
-    UPGRADE_CODE,
-    VOLATILE_DATA_CODE,
-    Finding,
-    FindingLevel,
-    Gate,
-    GateName,
-    GateStatus,
-    RemedyKind,
-)
-from zktui.maintenance.planner.clients import assess_client_impact, check_sessions
-from zktui.maintenance.planner.preflight import (
+from zktui.operations.restart.model import LEADER, RestartClients, RestartRequest, RestartReview
+from zktui.operations.restart.obstacles import describe_remedy, find_obstacles
+from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.safety.gates.member_restart import format_silent_code, needs_quorum
+from zktui.safety.gates.restart_checks import RESTART_CODES, check_restart_facts
+from zktui.safety.gates.splits import FINAL_SPLIT_CODES
+from zktui.safety.lease.lock import wait_until_free
+from zktui.safety.model.errors import LeaseDeniedError, RunStartError
+from zktui.safety.model.finding import OUTAGE_CODE, UPGRADE_CODE, VOLATILE_DATA_CODE, Finding, FindingLevel, RemedyKind
+from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.model.options import StopOptions
+from zktui.safety.monitor.member_monitor import MemberMonitor, create_monitor
+from zktui.safety.review.clients import assess_client_impact, check_sessions
+from zktui.safety.review.preflight import (
     check_ensemble,
     check_member,
     check_member_data,
     check_permissions,
     should_read_again,
 )
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.snapshot.dependencies import Restart
-from zktui.maintenance.snapshot.permissions import read_restart_permissions
-from zktui.maintenance.snapshot.restart_facts import InspectionClients, RestartFacts, read_restart_facts
-from zktui.maintenance.state.lease_lock import wait_until_free
-from zktui.operations.restart.model import LEADER, RestartClients, RestartRequest, RestartReview
-from zktui.operations.restart.obstacles import describe_remedy, find_obstacles
-from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.snapshot.permissions import read_restart_permissions
+from zktui.safety.snapshot.restart_facts import InspectionClients, RestartFacts, read_restart_facts
 from zktui.util.structs import replace
 from zktui.util.text import capitalize_first
 
@@ -231,7 +222,7 @@ class RestartReviewer:
         return [*stops, *findings], gates
 
     def _evaluate_gates(self, member: Member, acknowledged: frozenset[str]) -> tuple[Gate, ...]:
-        options = Options(spare=self._request.spare, acknowledged=acknowledged)
+        options = StopOptions(spare=self._request.spare, acknowledged=acknowledged)
         return self._monitor.evaluate_restart_gates(member.pod, options)
 
 
@@ -240,7 +231,7 @@ def _iter_findings(
 ) -> Iterator[Finding]:
     """Yield the findings of a maintenance that evicts this member, as if none were acknowledged."""
     pod = member.pod
-    options = Options()
+    options = StopOptions()
     findings = (
         *check_member_data(snapshot, ensemble, pod, options, is_drain=False),
         *check_restart_facts(snapshot, ensemble, facts, (pod,), Restart.EVICTION),

@@ -3,13 +3,6 @@
 from zktui.core.advice import command_hints
 from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.maintenance.engine.monitor import create_monitor
-from zktui.maintenance.engine.quorum_tally import QuorumTally
-from zktui.maintenance.engine.session_counter import SessionCounter
-from zktui.maintenance.model.client_sessions import ExpiryStep
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
-from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.restart.events import RestartEvents
 from zktui.operations.restart.evict import GatedEviction
 from zktui.operations.restart.model import (
@@ -24,6 +17,13 @@ from zktui.operations.restart.model import (
 from zktui.operations.restart.rejoin import RejoinWait
 from zktui.operations.restart.review import list_namespaces
 from zktui.operations.summary import ProgressEvent, ProgressKind
+from zktui.safety.lease.holder import OperationKind, format_holder, generate_run_id
+from zktui.safety.lease.lock import LeaseLock
+from zktui.safety.model.client_sessions import ExpiryStep
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.monitor.member_monitor import create_monitor
+from zktui.safety.monitor.quorum_tally import QuorumTally
+from zktui.safety.monitor.session_counter import SessionCounter
 from zktui.util.structs import replace
 
 

@@ -4,12 +4,12 @@ from collections.abc import Callable
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.restart_checks import require_acknowledged
-from zktui.maintenance.model.errors import READ_ONLY_REASON, ReadOnlyError, RunStartError
-from zktui.maintenance.snapshot.affected_ensembles import join_namespaces
 from zktui.operations.restart.model import RestartClients, RestartControls, RestartRequest, RestartResult, RestartReview
 from zktui.operations.restart.review import RestartReviewer
 from zktui.operations.restart.run import MemberRestart
+from zktui.safety.gates.restart_checks import require_acknowledged
+from zktui.safety.model.errors import READ_ONLY_REASON, ReadOnlyError, RunStartError
+from zktui.safety.snapshot.affected_ensembles import join_namespaces
 
 
 class RestartService:

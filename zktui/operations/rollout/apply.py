@@ -20,8 +20,8 @@ from zktui.core.kube.api_resources import (
     ApiResource,
 )
 from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_text
-from zktui.maintenance.model.run import JsonValue
 from zktui.operations.rollout.diff import Difference, diff_documents
+from zktui.safety.journal.event import JsonValue
 from zktui.util.text import join_names
 
 RESOURCES_BY_KIND = {

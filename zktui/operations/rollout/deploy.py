@@ -12,9 +12,6 @@ from zktui.core.kube.objects import StatefulSet
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.kube.unstructured import get_mapping, get_text
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.peer_links import BROKEN_PATH_CODE, PEER_CONNECTIONS_CODE
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, apply_object, describe_warnings, preview
 from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.leftover_claims import check_leftover_claims
@@ -27,6 +24,9 @@ from zktui.operations.rollout.rolling_update import MEMBER_TIMEOUT, RollingUpdat
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
 from zktui.operations.rollout.wait import is_ensemble_healthy, list_unready_reasons, wait_until_healthy
 from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent
+from zktui.safety.gates.peer_links import BROKEN_PATH_CODE, PEER_CONNECTIONS_CODE
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.finding import Finding, FindingLevel
 from zktui.util.structs import replace
 from zktui.util.text import format_count
 

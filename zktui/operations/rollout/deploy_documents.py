@@ -4,7 +4,6 @@ from collections import Counter
 from collections.abc import Iterator
 
 from zktui.core.advice import command_hints
-from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, describe_warnings
 from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.documents import build_next_steps, build_rollout_result
@@ -12,6 +11,7 @@ from zktui.operations.rollout.manifest import format_connection_string, to_yaml
 from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.preconditions import Waivers, format_rollout_command, list_resume_obstacles
 from zktui.operations.summary import OperationPreview, OperationResult
+from zktui.safety.model.finding import Finding, FindingLevel
 from zktui.util.document import FAILED, Fields, Paragraph, Styled, TextStyle, build_section
 from zktui.util.structs import replace
 from zktui.util.text import to_sentence

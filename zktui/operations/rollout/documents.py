@@ -4,9 +4,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from zktui.core.zookeeper.types import Member, ServerMode
-from zktui.maintenance.engine.quorum_tally import describe_quorum_loss
-from zktui.maintenance.gates.splits import find_split_stop
-from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.operations.rollout.member_order import describe_quorum, list_outdated, plan_order
 from zktui.operations.rollout.preconditions import NO_WAIVERS, format_rollout_command
 from zktui.operations.rollout.result import AbortCause, RolloutResult, RolloutStatus
@@ -16,6 +13,9 @@ from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, is_update_open
 from zktui.operations.rollout.wait import is_ensemble_healthy
 from zktui.operations.summary import ObstacleCode, OperationPreview, OperationResult
+from zktui.safety.gates.splits import find_split_stop
+from zktui.safety.monitor.quorum_tally import describe_quorum_loss
+from zktui.safety.snapshot.dependencies import Restart
 from zktui.util.document import (
     FAILED,
     Block,

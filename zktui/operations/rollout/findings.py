@@ -6,16 +6,16 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.required_objects import RequiredObject, iter_required_objects
 from zktui.core.kube.unstructured import Unstructured, get_mapping, get_objects, get_strings, get_text
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
-from zktui.maintenance.engine.monitor import create_monitor
-from zktui.maintenance.gates.changed_files import CONFIG_MAP_CHANGED_CODE, JAAS_CHANGED_CODE
-from zktui.maintenance.gates.restart_checks import check_restart_facts, check_restarts, describe_restart_cost
-from zktui.maintenance.model.plan import Finding, FindingLevel
-from zktui.maintenance.snapshot.admission import NO_CHANGE, TemplateChange
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
-from zktui.maintenance.snapshot.dependencies import Restart
-from zktui.maintenance.snapshot.liveness import LIVENESS_CODES, check_liveness_change, find_liveness_command
-from zktui.maintenance.snapshot.restart_facts import InspectionClients, RestartFacts, can_inspect, read_restart_facts
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot
+from zktui.safety.gates.changed_files import CONFIG_MAP_CHANGED_CODE, JAAS_CHANGED_CODE
+from zktui.safety.gates.restart_checks import check_restart_facts, check_restarts, describe_restart_cost
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.monitor.member_monitor import create_monitor
+from zktui.safety.snapshot.admission import NO_CHANGE, TemplateChange
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.snapshot.liveness import LIVENESS_CODES, check_liveness_change, find_liveness_command
+from zktui.safety.snapshot.restart_facts import InspectionClients, RestartFacts, can_inspect, read_restart_facts
 from zktui.util.structs import replace
 
 

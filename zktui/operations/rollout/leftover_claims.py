@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from zktui.core.kube.objects import PodKey, VolumeClaim
 from zktui.core.kube.unstructured import Unstructured, get_replicas, get_text
-from zktui.maintenance.gates.data_loss import format_data_loss_code
-from zktui.maintenance.model.plan import Finding, FindingLevel
+from zktui.safety.gates.data_loss import format_data_loss_code
+from zktui.safety.model.finding import Finding, FindingLevel
 from zktui.util.text import join_names
 
 _SINGLE_SERVER_ADVICE = "To keep the data, deploy with --members 1, and export it (zktui znode export)"

@@ -6,9 +6,9 @@ from zktui.core.advice import command_hints
 from zktui.core.kube.manager_profiles import Setting, build_patch_arguments
 from zktui.core.kube.managers import Manager, describe_helm_upgrade, find_manager
 from zktui.core.kube.unstructured import Unstructured, get_text
-from zktui.maintenance.gates.restart_checks import describe_restart_cost
-from zktui.maintenance.model.plan import Finding, FindingLevel
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan
+from zktui.safety.gates.restart_checks import describe_restart_cost
+from zktui.safety.model.finding import Finding, FindingLevel
 
 MANAGED_CODE = "managed"
 HELM_CODE = "helm"

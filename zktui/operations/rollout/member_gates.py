@@ -3,20 +3,20 @@
 from zktui.core.kube.availability import describe_not_yet_available, find_pods_not_yet_available
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Member
-from zktui.maintenance.engine.monitor import MemberMonitor
-from zktui.maintenance.gates.evaluate import MovedMember
-from zktui.maintenance.gates.restart_checks import RESTART_CODES, check_restarts, require_acknowledged
-from zktui.maintenance.gates.splits import describe_split_ending, find_split_stop
-from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import FindingLevel, Gate, GateName, GateStatus
-from zktui.maintenance.model.run import PodStep
-from zktui.maintenance.snapshot.dependencies import Restart
-from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import AbortCause, RolloutAbortedError
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.summary import ObstacleCode
+from zktui.safety.gates.evaluate import MovedMember
+from zktui.safety.gates.restart_checks import RESTART_CODES, check_restarts, require_acknowledged
+from zktui.safety.gates.splits import describe_split_ending, find_split_stop
+from zktui.safety.lease.lock import LeaseLock
+from zktui.safety.model.errors import RunStartError, UnacknowledgedFindingError
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.model.options import StopOptions
+from zktui.safety.monitor.member_monitor import MemberMonitor
+from zktui.safety.snapshot.dependencies import Restart
 
 
 class MemberGates:
@@ -89,7 +89,7 @@ class MemberGates:
         accept_outage = any(obstacle.code is ObstacleCode.OUTAGE for obstacle in waivers.overridden)
         return self._monitor.evaluate_gates(
             member.pod,
-            Options(
+            StopOptions(
                 accept_outage=accept_outage,
                 spare=waivers.spare,
                 dwell=self.stabilization_seconds,
@@ -107,8 +107,8 @@ class MemberGates:
         updated: list[MovedMember] = []
         for member in snapshot.members:
             if not snapshot.is_outdated(member):
-                step = PodStep.REJOINED if self._monitor.has_rejoined(member.pod) else PodStep.SCHEDULED
-                updated.append(MovedMember(member.pod.name, snapshot.ensemble.key.uid, step, member.pod.uid))
+                has_rejoined = self._monitor.has_rejoined(member.pod)
+                updated.append(MovedMember(member.pod.name, snapshot.ensemble.key.uid, has_rejoined, member.pod.uid))
         return tuple(updated)
 
     def is_stable(self, snapshot: RolloutSnapshot, pod: Pod) -> bool:

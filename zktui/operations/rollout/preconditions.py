@@ -9,13 +9,13 @@ from zktui.core.diagnosis.rules.splits import can_advise_resuming
 from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.interfaces import NoResponse, Rejection, failure_reason
 from zktui.core.zookeeper.quorum import QuorumHealth, is_indispensable
-from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
-from zktui.maintenance.gates.splits import find_final_stop, find_two_leaders_stop
-from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
-from zktui.maintenance.model.plan import Finding
-from zktui.maintenance.state.lease_lock import wait_until_free
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
 from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.safety.gates.foreign_disruptions import find_foreign_disruptions
+from zktui.safety.gates.splits import find_final_stop, find_two_leaders_stop
+from zktui.safety.lease.lock import wait_until_free
+from zktui.safety.model.errors import LeaseDeniedError, RunStartError
+from zktui.safety.model.finding import Finding
 from zktui.util.text import format_count
 
 SNAPSHOT_MAX_AGE = 10.0

@@ -4,13 +4,12 @@ from collections.abc import Callable
 
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.quorum import QuorumHealth, is_conclusive
-from zktui.maintenance.engine.quorum_tally import QuorumTally
-from zktui.maintenance.engine.quorum_tracker import ANNOUNCE_AFTER
-from zktui.maintenance.engine.session_counter import SessionCounter
-from zktui.maintenance.model.client_sessions import ExpiryStep, SessionCount, StepExpiries
 from zktui.operations.rollout.member_order import describe_member, describe_quorum
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.summary import ProgressKind
+from zktui.safety.model.client_sessions import ExpiryStep, SessionCount, StepExpiries
+from zktui.safety.monitor.quorum_tally import ANNOUNCE_AFTER, QuorumTally
+from zktui.safety.monitor.session_counter import SessionCounter
 
 
 class RolloutProgress:

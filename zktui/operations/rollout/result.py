@@ -4,11 +4,11 @@ import enum
 
 from msgspec import Struct
 
-from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers
 from zktui.operations.rollout.takeover import (
     Takeover,
 )
+from zktui.safety.model.client_sessions import SessionCount
 
 
 class RolloutStatus(enum.StrEnum):

@@ -24,17 +24,6 @@ from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
-from zktui.maintenance.engine.monitor import create_monitor
-from zktui.maintenance.engine.session_counter import SessionCounter
-from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy
-from zktui.maintenance.gates.member_health import describe_difference, describe_ending
-from zktui.maintenance.gates.phrases import describe_budget, describe_sync_state
-from zktui.maintenance.gates.splits import describe_split_ending, find_two_leaders_stop
-from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError
-from zktui.maintenance.model.plan import Gate, GateStatus
-from zktui.maintenance.snapshot.restart_facts import STORAGE_MAX_AGE
-from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
-from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.operations.rollout.apply import ApplyResult
 from zktui.operations.rollout.member_gates import MemberGates
 from zktui.operations.rollout.member_order import (
@@ -68,6 +57,17 @@ from zktui.operations.rollout.takeover import (
 )
 from zktui.operations.rollout.target import RolloutTarget, describe_unchanged
 from zktui.operations.summary import ProgressEvent, ProgressKind
+from zktui.safety.gates.data_loss import format_data_loss_code, is_only_copy
+from zktui.safety.gates.member_health import describe_difference, describe_ending
+from zktui.safety.gates.phrases import describe_budget, describe_sync_state
+from zktui.safety.gates.splits import describe_split_ending, find_two_leaders_stop
+from zktui.safety.lease.holder import OperationKind, format_holder, generate_run_id
+from zktui.safety.lease.lock import LeaseLock
+from zktui.safety.model.errors import LeaseDeniedError, RunStartError
+from zktui.safety.model.gate import Gate, GateStatus
+from zktui.safety.monitor.member_monitor import create_monitor
+from zktui.safety.monitor.session_counter import SessionCounter
+from zktui.safety.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.util.structs import replace
 from zktui.util.text import format_count, format_duration, join_names
 

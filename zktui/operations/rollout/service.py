@@ -10,8 +10,6 @@ from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
 from zktui.core.kube.api_resources import STATEFULSETS
 from zktui.core.kube.unstructured import Unstructured, get_mapping
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.restart_checks import RESTART_CODES, require_acknowledged
-from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.operations.rollout import deploy
 from zktui.operations.rollout.apply import ApplyResult
 from zktui.operations.rollout.deploy import DeployPlan, DeployResult
@@ -48,6 +46,8 @@ from zktui.operations.rollout.update_plan import (
     is_update_open,
 )
 from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent
+from zktui.safety.gates.restart_checks import RESTART_CODES, require_acknowledged
+from zktui.safety.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
 

@@ -10,9 +10,9 @@ from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.standalone import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, parse_ordinal
-from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.state.lease import LeaseObservations
+from zktui.safety.lease.holder import LeaseObservations
+from zktui.safety.monitor.member_monitor import MemberMonitor, create_monitor
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.structs import replace
 
 POLL_INTERVAL = 1.0

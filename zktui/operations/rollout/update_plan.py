@@ -10,7 +10,6 @@ from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.managers import find_manager
 from zktui.core.kube.unstructured import Unstructured, get_mapping, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.plan import Finding
 from zktui.operations.rollout.diff import diff_documents
 from zktui.operations.rollout.member_order import describe_order, list_outdated
 from zktui.operations.rollout.partition import build_hold_patch, get_partition, is_held
@@ -29,6 +28,7 @@ from zktui.operations.rollout.resources import (
 from zktui.operations.rollout.revisions import Revision, is_rollback, select_undo_target
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.safety.model.finding import Finding
 from zktui.util.structs import replace
 from zktui.util.text import format_rfc3339
 

@@ -9,10 +9,10 @@ from zktui.core.kube.api_resources import (
 from zktui.core.kube.container_status import decode_container_status
 from zktui.core.kube.unstructured import Unstructured, get_message, get_objects, get_text
 from zktui.core.zookeeper.types import Ensemble, Member
-from zktui.maintenance.engine.monitor import create_monitor
 from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.snapshot import POLL_INTERVAL, RolloutClients, RolloutSnapshot, take_snapshot
 from zktui.operations.summary import ProgressEvent, ProgressKind
+from zktui.safety.monitor.member_monitor import create_monitor
 from zktui.util.text import format_count, join_names
 
 

@@ -9,9 +9,10 @@ from zktui.core.interfaces import ClusterContext
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import DisruptionBudget
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.maintenance.model.run import Run, RunStatus
+from zktui.maintenance.model.run import Run
 from zktui.monitoring.first_seen import FirstSeenTracker
 from zktui.monitoring.run_activity import RunActivity
+from zktui.safety.lease.run_header import RunStatus
 from zktui.tui.ensemble.alert_lines import build_alert_lines, build_key_part
 from zktui.tui.ensemble.alerts import KeySuggestion, date_alerts, format_ensemble_name, iter_alerts
 from zktui.tui.ensemble.health_bar import HealthLine, format_voter_count, get_health_mark

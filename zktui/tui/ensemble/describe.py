@@ -18,8 +18,8 @@ from zktui.core.kube.unstructured import (
     get_strings,
     get_text,
 )
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.state.node_annotations import ANONYMOUS_MANAGERS
+from zktui.safety.model.object_names import RUN_ANNOTATION
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row

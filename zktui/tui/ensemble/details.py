@@ -29,9 +29,9 @@ from zktui.core.kube.unstructured import Unstructured, get_bool, get_objects, ge
 from zktui.core.load.model import NO_LOAD
 from zktui.core.zookeeper.metrics import ServerMetrics
 from zktui.core.zookeeper.types import Member
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.monitoring.live_diagnosis import LiveDiagnosis
+from zktui.safety.model.errors import RunStartError
 from zktui.session import Session
 from zktui.tui.ensemble.describe import describe_budget, describe_cordon, describe_node, describe_pod, sanitize_document
 from zktui.tui.ensemble.replies import RepliesScreen

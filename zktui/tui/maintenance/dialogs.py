@@ -11,9 +11,10 @@ from textual.containers import Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Input, Static
 
-from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateName, GateStatus
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, Run
 from zktui.maintenance.state.exec_process import KILL_DELAY
+from zktui.safety.model.finding import Action, ActionKind
+from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.tui.maintenance.panels.wording import WAIT_MARK, capitalize_action, end_sentence
 from zktui.tui.support.format import STOP_MARK
 from zktui.tui.support.stop_questions import RUN_WAITS

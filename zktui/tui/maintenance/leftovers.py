@@ -4,11 +4,11 @@ import asyncio
 from collections.abc import Sequence
 
 from zktui.core.kube.objects import Node
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import Run
 from zktui.maintenance.service import MaintenanceService
-from zktui.maintenance.state.lease import parse_holder
+from zktui.safety.lease.holder import parse_holder
+from zktui.safety.model.errors import RunStartError
 from zktui.tui.maintenance.dialogs import build_line, build_warning
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen

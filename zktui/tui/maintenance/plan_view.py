@@ -1,9 +1,10 @@
 """Shows a plan's verdict in the review's banner, and asks for the confirmations that lead to its start."""
 
-from zktui.maintenance.model.plan import FindingLevel, Plan
-from zktui.maintenance.model.unknown_servers import get_confirmation
+from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.planner.document.findings import PlanFinding, get_remedy
 from zktui.maintenance.planner.document.verdict import VerdictKind, build_verdict, count_problems, describe_cost
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.model.unknown_servers import get_confirmation
 from zktui.tui.maintenance import work_review
 from zktui.tui.maintenance.panels.safety import Headline, Severity
 from zktui.tui.support.format import STOP_MARK, WAIT_MARK

@@ -14,9 +14,8 @@ from textual.containers import Vertical
 from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import NO_HOLD, HoldKind, Options
-from zktui.maintenance.model.plan import Action, FindingLevel, Plan
+from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.planner.document.details import build_details, build_evicted_pods_section
 from zktui.maintenance.planner.document.findings import (
     ACKNOWLEDGE_KEY,
@@ -27,6 +26,8 @@ from zktui.maintenance.planner.document.findings import (
 from zktui.maintenance.planner.document.overview import DETAILS_KEY, OPTIONS_KEY, build_overview
 from zktui.maintenance.planner.node_selection import explain_added_nodes
 from zktui.maintenance.state.journal_metadata import format_option_flags, options_to_json
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.finding import Action, FindingLevel
 from zktui.session import Session
 from zktui.tui.maintenance import dialogs, plan_view
 from zktui.tui.maintenance.base_screen import WizardScreen

@@ -8,7 +8,7 @@ from textual.content import Content
 from textual.widget import Widget
 from textual.widgets import Static
 
-from zktui.maintenance.model.run import JournalEvent
+from zktui.safety.journal.event import JournalEvent
 from zktui.tui.maintenance.panels import details, header, journal, pdb, pod_activity, work
 from zktui.tui.maintenance.panels.move_state import Move
 from zktui.tui.maintenance.panels.node_state import NodeState

@@ -7,8 +7,8 @@ from collections.abc import Callable, Hashable
 from typing import NamedTuple
 
 from zktui.maintenance.model.node_work import WorkChoice
-from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.model.run import CommandKind, PodStep, Run, RunCommand
+from zktui.safety.model.gate import GateName
 from zktui.tui.maintenance import dialogs, work_dialogs
 from zktui.tui.maintenance.panels.offers import Offers, find_offers
 from zktui.tui.maintenance.panels.safety import find_gated_pod

@@ -19,7 +19,7 @@ from zktui.core.zookeeper.types import Member
 from zktui.maintenance.model.node_work import ExecOutput, WorkChoice
 from zktui.maintenance.model.run import BudgetSample, CommandKind, Run, RunCommand, UnfinishedRun
 from zktui.maintenance.report.archive import find_runs
-from zktui.maintenance.state.journal import Journal
+from zktui.safety.journal.file import Journal
 from zktui.session import Session
 from zktui.tui.maintenance import leftovers, run_requests
 from zktui.tui.maintenance.base_screen import WizardScreen

@@ -15,8 +15,8 @@ from zktui.core.kube.labels import parse_selector
 from zktui.core.kube.objects import Node, Pod
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import Options
+from zktui.safety.model.errors import RunStartError
 from zktui.session import Session
 from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.node_rows import NODE_SELECTION_TABLE, build_summary_rows

@@ -10,7 +10,6 @@ from textual.binding import Binding, BindingType
 from textual.containers import Vertical
 
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Options
 from zktui.maintenance.model.run import NodeRun, UnfinishedRun
@@ -25,6 +24,7 @@ from zktui.maintenance.resume.document import (
     seems_active,
     summarize_run,
 )
+from zktui.safety.model.errors import RunStartError
 from zktui.session import Session
 from zktui.tui.maintenance import work_dialogs, work_review
 from zktui.tui.maintenance.base_screen import WizardScreen

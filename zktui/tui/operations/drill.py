@@ -3,7 +3,6 @@
 from collections.abc import Callable
 
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.documents import (
     build_finish_preview,
     build_process_preview,
@@ -16,6 +15,7 @@ from zktui.operations.drills.model import ProcessReview, StorageReview
 from zktui.operations.drills.service import DrillService
 from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.operations.summary import OperationPreview, OperationResult, ProgressEvent
+from zktui.safety.journal.event import JournalEvent
 from zktui.tui.operations.operation import ProgressCallback
 
 

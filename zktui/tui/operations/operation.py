@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from zktui.core.diagnosis.facts import NamespacedName
-from zktui.maintenance.model.errors import RunStartError
 from zktui.operations.summary import OperationPreview, OperationResult, ProgressEvent, ProgressKind
+from zktui.safety.model.errors import RunStartError
 from zktui.util.concurrency import spawn_task
 
 ProgressCallback = Callable[[ProgressEvent], None]

@@ -11,10 +11,10 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.diagnose import Diagnosis
 from zktui.core.diagnosis.rules.activity import ROLLOUT_RUNNING
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.plan import Finding
-from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.operations.summary import OperationPreview, OperationResult, ProgressKind
+from zktui.safety.model.finding import Finding
+from zktui.safety.model.unknown_servers import get_confirmation
 from zktui.session import Session
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.operations.operation import Operation, OperationRun, OperationRunner

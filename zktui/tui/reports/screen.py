@@ -17,7 +17,7 @@ from zktui.maintenance.report.model import RunReport
 from zktui.maintenance.report.outages import BELOW_MAJORITY, QUORUM_UNKNOWN, SINGLE_POLL_SECONDS, format_bound
 from zktui.maintenance.report.probe_gaps import list_open_gaps
 from zktui.maintenance.state.journal_metadata import parse_context
-from zktui.maintenance.state.lease import parse_holder
+from zktui.safety.lease.holder import parse_holder
 from zktui.session import Session
 from zktui.tui.support.app_access import NO_NAMES, get_short_names
 from zktui.tui.support.text import Span

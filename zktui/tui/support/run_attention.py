@@ -4,7 +4,8 @@ from collections.abc import Callable, Hashable, Iterator
 
 from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WaitKind, WorkChoice
 from zktui.maintenance.model.options import HoldKind, Options, Until
-from zktui.maintenance.model.run import Run, RunStatus
+from zktui.maintenance.model.run import Run
+from zktui.safety.lease.run_header import RunStatus
 
 
 def describe_work(work: NodeWork, options: Options) -> str:

@@ -14,8 +14,9 @@ from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import FaultChoice, FaultInjector, Success
 from zktui.core.kube.objects import Pod
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Options, Until
-from zktui.maintenance.model.run import Run, RunStatus
+from zktui.maintenance.model.run import Run
 from zktui.operations.checks.model import Chapter
+from zktui.safety.lease.run_header import RunStatus
 from zktui.session import Session
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span, to_content

@@ -9,8 +9,9 @@ from zktui.core.logs.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import NodeRun, NodeStep, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import NodeRun, NodeStep, UnfinishedRun
 from zktui.maintenance.resume.from_journals import JournaledRun
+from zktui.safety.lease.run_header import RunStatus
 
 NOW = 1_800_000_000.0
 RUN = UnfinishedRun(

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from zktui.cli.handlers.drill import StorageDrillRequest, _finish_interrupted, build_event_printer
 from zktui.cli.handlers.where import format_unfinished_drill
 from zktui.config.settings import Settings
-from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.storage_recovery import DrillRecovery
+from zktui.safety.journal.event import JournalEvent
 
 
 def test_event_printer_writes_sanitized_text_and_jsonl(capsys: pytest.CaptureFixture[str]) -> None:

@@ -14,8 +14,9 @@ from zktui.cli.handlers.incident import IncidentRequest, run_incident
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.zookeeper.types import MemberDetail, ServerMode
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.model.run import JournalEvent
-from zktui.maintenance.state.journal import FileJournal, get_journal_path
+from zktui.maintenance.state.journal import get_journal_path
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.journal.file import FileJournal
 
 
 @pytest.fixture

@@ -20,8 +20,9 @@ from zktui.core.logs.log_buffer import LogLine
 from zktui.core.logs.parser import LogLevel
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.logs.markers import split_marker
-from zktui.maintenance.model.run import JournalEvent
-from zktui.maintenance.state.journal import FileJournal, get_journal_path
+from zktui.maintenance.state.journal import get_journal_path
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.journal.file import FileJournal
 from zktui.tui.logs.markers import MarkerTracker
 
 CONTAINER = "kubernetes-zookeeper"

@@ -22,8 +22,9 @@ from zktui.core.logs.parser import LogLevel
 from zktui.logs.markers import make_marker
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import format_log_stamp
-from zktui.maintenance.model.run import JournalEvent
-from zktui.maintenance.state.journal import FileJournal, get_journal_path
+from zktui.maintenance.state.journal import get_journal_path
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.journal.file import FileJournal
 from zktui.session import Session
 from zktui.util import terminal
 from zktui.util.errors import NoEnsembleError, UsageError, ZktuiError

@@ -11,11 +11,12 @@ from tests.unit.maintenance.engine.helpers import list_advice
 from zktui.cli.handlers import maintain
 from zktui.core.advice import command_hints
 from zktui.core.kube.objects import PodKey
-from zktui.maintenance.engine.outcome import build_outcome
+from zktui.maintenance.engine.lifecycle.outcome import build_outcome
 from zktui.maintenance.model.outcome import MAX_LISTED_NODES
-from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, PodDrainVerdict
+from zktui.maintenance.model.plan import DrainAction, PodDrainVerdict
 from zktui.maintenance.model.run import NodeRun, Run
 from zktui.maintenance.state.run_state import MachineState
+from zktui.safety.model.finding import Finding, FindingLevel
 
 
 @pytest.mark.parametrize(("user_input", "confirmed"), [("yes", True), ("y", False), (None, False)])

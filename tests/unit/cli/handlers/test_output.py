@@ -15,9 +15,12 @@ from zktui.cli.main import main
 from zktui.cli.parser import build_parser, normalize_bool_flags
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus, NodePlan, Plan
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.plan import NodePlan, Plan
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run
 from zktui.maintenance.planner.document.verdict import VerdictKind, build_verdict
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.util.text import format_age, format_count, sanitize
 
 

@@ -18,12 +18,15 @@ from zktui.cli.handlers.maintain import format_plan, get_plan_exit_code
 from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Options, Until
-from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel, GateName, Placement, PlanStep, PlanStepKind
-from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
+from zktui.maintenance.model.plan import DrainAction, PlanStep, PlanStepKind
 from zktui.maintenance.planner.document.details import MAX_REASONS
 from zktui.maintenance.planner.document.findings import get_remedy
 from zktui.maintenance.planner.document.verdict import VerdictKind, build_verdict
-from zktui.maintenance.snapshot.cluster_snapshot import Observation
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.gate import GateName
+from zktui.safety.model.placement import Placement
+from zktui.safety.review.clients import SESSION_TIMEOUT_CODE
+from zktui.safety.snapshot.cluster_snapshot import Observation
 
 
 def format_rows(plan, *, explain=False):

@@ -14,9 +14,9 @@ from zktui.cli.parser import build_parser
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.objects import OwnerReference
-from zktui.maintenance.gates.rollout_in_progress import format_continue_command
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
+from zktui.safety.gates.rollout_in_progress import format_continue_command
 from zktui.util.errors import BlockedError
 
 pytestmark = pytest.mark.slow

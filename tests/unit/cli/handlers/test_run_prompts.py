@@ -8,7 +8,7 @@ from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.plan_helpers import AUTOSCALER_TAINT
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.cli.handlers import run_prompts
-from zktui.maintenance.model.run import RunStatus
+from zktui.safety.lease.run_header import RunStatus
 
 
 @pytest.fixture

@@ -8,8 +8,8 @@ import pytest
 from zktui.cli.handlers.probe import build_gap_document, format_gap
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.core.interfaces import ProbeGap
-from zktui.maintenance.model.run import JournalEvent
-from zktui.maintenance.state.journal import FileJournal
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.journal.file import FileJournal
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, UsageError
 
 T0 = 1_800_000_000.0

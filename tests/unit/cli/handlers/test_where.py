@@ -19,7 +19,8 @@ from zktui.cli.parser import build_parser
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, OptionChanges, Options
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import UnfinishedRun
+from zktui.safety.lease.run_header import RunStatus
 from zktui.util.errors import BlockedError, NotPermittedError, UsageError
 
 FOREIGN_RUN = replace(RUN, free=False, wait=24.0, confirmation=RUN.run_id)

@@ -15,10 +15,10 @@ from zktui.core.discovery.owner_groups import group_pods_by_owner
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.types import ServerRole
-from zktui.maintenance.gates.remediations import describe_proposed_limit
 from zktui.operations.checks.inventory.model import Lookup
 from zktui.operations.checks.model import CheckResult
 from zktui.operations.checks.runner import run_checks
+from zktui.safety.gates.repairs import describe_proposed_limit
 
 POD_SET = OwnerReference("StrimziPodSet", "zk", "uid-set")
 LABELS = {"app": "zk"}

@@ -26,8 +26,8 @@ from zktui.core.diagnosis.problem import Problem, Severity, SubjectKind
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.interfaces.deltas import SourceKind
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.model.object_names import LEASE_NAME
 from zktui.monitoring.run_activity import RunActivity
+from zktui.safety.model.object_names import LEASE_NAME
 from zktui.tui.ensemble.alerts import iter_alerts
 
 

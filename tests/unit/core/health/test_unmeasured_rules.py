@@ -5,8 +5,8 @@ from tests.unit.core.load.replies import ENSEMBLE, feed, looking, make_member, m
 from zktui.core.health.unmeasured import CounterGap, find_counter_gap
 from zktui.core.load.meter import MemberMeter
 from zktui.core.zookeeper.metrics import CounterAccess
-from zktui.maintenance.gates.unchecked import find_unmeasured_note
-from zktui.maintenance.model.plan import FindingLevel
+from zktui.safety.gates.unchecked import find_unmeasured_note
+from zktui.safety.model.finding import FindingLevel
 from zktui.util.structs import replace
 
 UNKNOWN, READABLE, OLD_VERSION, NO_PROVIDER, NO_MNTR, NO_ADMIN_SERVER = CounterAccess

@@ -20,10 +20,10 @@ from zktui.core.inspection.netty import PRINT_SETTINGS_COMMAND
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import Container, PodSpec
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
-from zktui.maintenance.snapshot.liveness import LOSES_REPLY_CODE, check_liveness, check_liveness_change
 from zktui.operations.checks.inventory.model import Lookup
 from zktui.operations.checks.model import CheckResult
 from zktui.operations.checks.rules.process_failure import check_process_failure
+from zktui.safety.snapshot.liveness import LOSES_REPLY_CODE, check_liveness, check_liveness_change
 
 ECHO = ("sh", "-c", "echo ruok | nc 127.0.0.1 2181 | grep imok")
 NETTY_CLASS = "org.apache.zookeeper.server.NettyServerCnxnFactory"

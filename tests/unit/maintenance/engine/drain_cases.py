@@ -7,9 +7,9 @@ from tests.unit.maintenance.cases import NOW, THREE, make_other_pod
 from zktui.core.kube.labels import Selector
 from zktui.maintenance.engine import node_steps
 from zktui.maintenance.model.options import ExecCommand
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus
 from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.state.effects import AppendEvent
+from zktui.safety.model.gate import Gate, GateName, GateStatus
 
 EMPTY = THREE.own_cordon(NodeStep.DRAIN).add(make_other_pod("web-1"), make_other_pod("job-1"))
 MEMBER = EMPTY.track("zk-0")

@@ -8,11 +8,11 @@ from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, Schedule
 from tests.unit.maintenance.sim.fakes import Harness
 from zktui.core.advice.command_hints import ConnectionFlags
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.gates.remediations import RemediationRejectedError
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.model.run import NodeStep, Run
+from zktui.maintenance.rules.remediations import RemediationRejectedError
 from zktui.maintenance.state.next_steps import list_next_steps
+from zktui.safety.model.gate import GateName
 
 
 async def start_run(

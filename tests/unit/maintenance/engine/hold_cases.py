@@ -5,23 +5,16 @@ from msgspec.structs import replace
 from tests.unit.maintenance.cases import NOW, THREE, make_other_pod, seen
 from zktui.core.kube.objects import NodeInfo, PodSpec
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.engine import lease_renewal
-from zktui.maintenance.model.node_checks import (
-    Agent,
-    Baseline,
-    CheckStatus,
-    CheckWait,
-    NodeCheckResult,
-    ReadyPeriod,
-    Workload,
-)
+from zktui.maintenance.engine.lifecycle import lease_renewal
+from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, CheckWait, NodeCheckResult, ReadyPeriod
 from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeHealth, NodeWork
-from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Until
 from zktui.maintenance.model.run import NodeStep
-from zktui.maintenance.model.unknown_servers import ReplacementTracker
 from zktui.maintenance.state.lease_record import decode_record
 from zktui.maintenance.state.run_state import Heartbeat, QuorumObservation
+from zktui.safety.model.object_names import STATE_ANNOTATION
+from zktui.safety.model.unknown_servers import ReplacementTracker
+from zktui.safety.model.workload import Workload
 
 OLD_BOOT = NodeInfo("a")
 NEW_BOOT = NodeInfo("b")

@@ -7,11 +7,13 @@ from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.journals import find_events
 from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import CommandKind, JournalEvent, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.planner.build_plan import build_plan
-from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import CommandInput, Input, SnapshotInput
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName
+from zktui.safety.snapshot.scope import SnapshotScope
 
 
 class Scenario(Schedule):

@@ -16,12 +16,13 @@ from tests.unit.maintenance.engine.hold_cases import (
     write_record,
 )
 from zktui.core.kube.objects import ContainerExit, Taint
-from zktui.maintenance.engine import check_waits
-from zktui.maintenance.engine.baseline import record_baseline, track_baseline, track_ready_periods
-from zktui.maintenance.model.node_checks import Agent, Baseline, Census, PoolRecord
+from zktui.maintenance.engine.hold import check_waits
+from zktui.maintenance.engine.nodes.baseline import record_baseline, track_baseline, track_ready_periods
+from zktui.maintenance.model.node_checks import Agent, Baseline, PoolRecord
 from zktui.maintenance.model.node_work import NodeHealth
 from zktui.maintenance.model.options import NodeCheck, Until
 from zktui.maintenance.model.run import NodeStep, PodStep
+from zktui.safety.model.workload import Census
 
 GPU, SCALE_DOWN = Taint("gpu", "NoSchedule"), Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule")
 NODE = THREE.given(until=Until.REPLACED).node(labels={"agentpool": "a"}, taints=(GPU,)).add(CNI)

@@ -40,19 +40,14 @@ from tests.unit.maintenance.engine.hold_cases import (
     write_record,
 )
 from zktui.core.kube.objects import PodSpec, ReplicaCounts
-from zktui.maintenance.engine import check_waits
-from zktui.maintenance.model.node_checks import (
-    Agent,
-    Baseline,
-    Census,
-    CheckStatus,
-    NodeCheckResult,
-    PoolRecord,
-)
+from zktui.maintenance.engine.hold import check_waits
+from zktui.maintenance.model.node_checks import Agent, Baseline, CheckStatus, NodeCheckResult, PoolRecord
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
-from zktui.maintenance.snapshot.scope import UNSCHEDULED, CheckScope
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.workload import Census
+from zktui.safety.snapshot.scope import UNSCHEDULED, CheckScope
 
 PENDING_WEB = make_other_pod(
     "web-9", node="", ready=False, reason="Unschedulable", spec=PodSpec(node_affinity=bind_to("node-1", "node-3"))

@@ -27,13 +27,14 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Taint
-from zktui.maintenance.engine.check_waits import VOLUMES_TIMEOUT
-from zktui.maintenance.gates.agent_check import STABLE_SECONDS, STABLE_SECONDS_AFTER_EXIT
+from zktui.maintenance.engine.hold.check_waits import VOLUMES_TIMEOUT
 from zktui.maintenance.model.node_checks import CheckStatus
 from zktui.maintenance.model.node_work import WorkChoice
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, NodeCheck
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.report.node_work import collect_evidence
+from zktui.maintenance.rules.agent_check import STABLE_SECONDS, STABLE_SECONDS_AFTER_EXIT
+from zktui.safety.lease.run_header import RunStatus
 
 pytestmark = pytest.mark.slow
 

@@ -30,19 +30,22 @@ from tests.unit.maintenance.engine.hold_cases import (
     heartbeats,
     write_record,
 )
-from tests.unit.maintenance.gates.stranded_members import STRANDED
+from tests.unit.maintenance.rules.stranded_members import STRANDED
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import PodSpec
-from zktui.maintenance.engine import commands, evict, state_machine
-from zktui.maintenance.gates.remediations import build_out_of_service_action, find_discard_action
+from zktui.maintenance.engine import state_machine
+from zktui.maintenance.engine.drain import evict
+from zktui.maintenance.engine.requests import commands
 from zktui.maintenance.model.node_checks import Baseline
 from zktui.maintenance.model.node_work import NodeWork, WorkChoice
 from zktui.maintenance.model.options import Until
-from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
-from zktui.maintenance.snapshot.cluster_snapshot import Observation
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand
 from zktui.maintenance.state import effects
-from zktui.maintenance.state.out_of_service import OUT_OF_SERVICE_ANNOTATION, OUT_OF_SERVICE_TAINT
+from zktui.maintenance.state.out_of_service import OUT_OF_SERVICE_ANNOTATION
+from zktui.safety.gates.repairs import OUT_OF_SERVICE_TAINT, build_out_of_service_action, find_discard_action
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName
+from zktui.safety.snapshot.cluster_snapshot import Observation
 
 PAUSE, RESUME, ABORT, UNCORDON, SKIP = (
     RunCommand(CommandKind(k)) for k in ("pause", "resume", "abort", "uncordon", "skip")

@@ -20,7 +20,7 @@ from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Node, Taint
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep
 from zktui.maintenance.state.effects import Change, CordonNode
 from zktui.maintenance.state.node_annotations import (
     AUTOSCALER_ANNOTATIONS,
@@ -29,6 +29,7 @@ from zktui.maintenance.state.node_annotations import (
     get_cordon_run_id,
 )
 from zktui.maintenance.state.run_state import UserRequests
+from zktui.safety.lease.run_header import RunStatus
 
 RUN_KEY = "zktui/run"
 TWO_NODES = ("node-4", "node-2")

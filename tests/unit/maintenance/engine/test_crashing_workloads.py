@@ -12,7 +12,7 @@ from tests.unit.maintenance.engine.work_helpers import EXEC, make_work_harness, 
 from tests.unit.maintenance.sim.cluster import EPOCH
 from tests.unit.maintenance.sim.workloads import add_workload
 from zktui.core.kube.objects import ContainerExit
-from zktui.maintenance.engine.baseline import record_baseline
+from zktui.maintenance.engine.nodes.baseline import record_baseline
 
 
 def run_for(seconds, *, after_crash, now=TIMESTAMP):

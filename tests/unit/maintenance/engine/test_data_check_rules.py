@@ -3,7 +3,7 @@
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import THREE
 from zktui.core.zookeeper.data_comparison import DataComparison, Streak
-from zktui.maintenance.engine.data_check import fail_if_data_differs
+from zktui.maintenance.engine.ensembles.data_check import fail_if_data_differs
 from zktui.maintenance.model.run import NodeStep, PodStep
 
 

@@ -4,14 +4,15 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import list_member_evictions, review, start_run, wait_for_run_end
-from tests.unit.maintenance.gates.stranded_members import get_discard_action, make_stranded_member_world
 from tests.unit.maintenance.plan_helpers import ALL_NODES
+from tests.unit.maintenance.rules.stranded_members import get_discard_action, make_stranded_member_world
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.interfaces import Success
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import OptionChanges
-from zktui.maintenance.model.run import JournalKind, RunStatus
+from zktui.safety.journal.event import JournalKind
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import RunStartError
 
 ACKNOWLEDGED = frozenset({"data-differs"})
 

@@ -15,8 +15,9 @@ from tests.unit.maintenance.plan_helpers import ALL_NODES
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.zookeeper.types import MemberStorage
-from zktui.maintenance.model.plan import FindingLevel
-from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, RunCommand
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.finding import FindingLevel
 
 SHORT, ENOUGH = make_storage(73), make_storage(74)
 UNWRITABLE = replace(ENOUGH, unwritable=("/data/version-2",))

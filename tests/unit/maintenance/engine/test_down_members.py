@@ -8,7 +8,7 @@ from tests.unit.maintenance.engine.helpers import engine_at_step, list_member_ev
 from tests.unit.maintenance.engine.work_helpers import EXEC, REPLACE, advance_time, list_started, make_work_harness
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from zktui.cli.handlers.run_follower import get_exit_code
-from zktui.maintenance.engine.down_members import release_failed_members
+from zktui.maintenance.engine.ensembles.down_members import release_failed_members
 from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.outcome import UnplannedKind
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand

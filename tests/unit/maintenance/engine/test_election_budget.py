@@ -8,9 +8,10 @@ from msgspec.structs import replace
 from tests.unit.maintenance.engine.scenarios import Scenario, make_scenario
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, read_snapshot
 from zktui.maintenance.engine.state_machine import create_state
-from zktui.maintenance.model.run import CommandKind, RunStatus
+from zktui.maintenance.model.run import CommandKind
 from zktui.maintenance.planner.build_plan import build_plan
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.snapshot.scope import SnapshotScope
 
 
 def make_scenario_with_leader(

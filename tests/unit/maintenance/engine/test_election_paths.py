@@ -19,7 +19,8 @@ from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.kube.objects import Container
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.peer_paths import PathKind, PathResult, PathStatus
-from zktui.maintenance.model.run import JournalKind, RunStatus
+from zktui.safety.journal.event import JournalKind
+from zktui.safety.lease.run_header import RunStatus
 
 
 @pytest.fixture

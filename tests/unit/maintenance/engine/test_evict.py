@@ -9,10 +9,11 @@ from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, read_s
 from tests.unit.maintenance.sim.cluster import SimWorld
 from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause
 from zktui.maintenance.engine.state_machine import create_state
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep
 from zktui.maintenance.planner.build_plan import build_plan
-from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import Change, EvictPod
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.snapshot.scope import SnapshotScope
 
 WEBHOOK_MESSAGE = 'admission webhook "keeper.example" denied the request: the operator moves it itself'
 

@@ -34,17 +34,18 @@ from tests.unit.maintenance.engine.drain_cases import (
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, StatusCause, Success
 from zktui.core.kube.objects import PodSpec
 from zktui.core.zookeeper.types import MemberStorage, ServerMode
-from zktui.maintenance.engine import evict
-from zktui.maintenance.engine.sent_evictions import track_sent_evictions
+from zktui.maintenance.engine.drain import evict
+from zktui.maintenance.engine.drain.sent_evictions import track_sent_evictions
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.plan import GateName, GateStatus
-from zktui.maintenance.model.run import EvictionRejection, NodeStep, PodStep
-from zktui.maintenance.model.unknown_servers import ReplacementTracker
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import decode_record, encode_record
 from zktui.maintenance.state.waits import Awaited
+from zktui.safety.model.eviction_result import EvictionRejection
+from zktui.safety.model.gate import GateName, GateStatus
+from zktui.safety.model.unknown_servers import ReplacementTracker
+from zktui.safety.snapshot.scope import SnapshotScope
 
 PEER_DOWN = MEMBER.down("zk-2")
 

@@ -19,12 +19,13 @@ from tests.unit.maintenance.engine.work_helpers import (
 )
 from tests.unit.maintenance.sim.journals import find_events
 from zktui.cli.handlers.run_follower import get_exit_code
-from zktui.maintenance.engine.exec_steps import MAX_REPEATED_DRAINS
-from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.engine.hold.exec_steps import MAX_REPEATED_DRAINS
 from zktui.maintenance.model.node_work import WorkChoice
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.outcome import UnplannedKind
-from zktui.maintenance.model.run import NodeStep, RunStatus
+from zktui.maintenance.model.run import NodeStep
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.object_names import RUN_ANNOTATION
 
 pytestmark = pytest.mark.slow
 

@@ -21,13 +21,16 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.interfaces import NoResponse
 from zktui.core.kube.objects import PodSpec
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.engine import give_back, node_steps
+from zktui.maintenance.engine import node_steps
+from zktui.maintenance.engine.drain import give_back
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.options import NO_HOLD, Hold, HoldKind, Until
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
-from zktui.maintenance.snapshot.scope import UNSCHEDULED, CheckScope, SnapshotScope
-from zktui.maintenance.state.run_state import PauseReason, QuorumObservation
+from zktui.maintenance.model.run import NodeStep, PodStep
+from zktui.maintenance.state.run_state import QuorumObservation
 from zktui.maintenance.state.waits import Awaited
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.pause_reason import PauseReason
+from zktui.safety.snapshot.scope import UNSCHEDULED, CheckScope, SnapshotScope
 
 
 def with_quorum(case, health, *, late=False):

@@ -16,10 +16,10 @@ from tests.unit.maintenance.engine.work_helpers import (
     wait_for_command,
 )
 from zktui.cli.handlers.maintain import format_plan
-from zktui.maintenance.model.errors import PlanBlockedError, RunStartError
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Until
-from zktui.maintenance.model.run import RunStatus
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import PlanBlockedError, RunStartError
 
 DELAYED = ExecCommand("ssh {node} sudo shutdown -r +1")
 CONDITIONAL = ExecCommand("ssh {node} 'needs-restarting -r || sudo reboot'")

@@ -21,9 +21,9 @@ from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import EvictionReceipt, Success
 from zktui.core.kube.objects import Container, OwnerReference, Pod, PodSpec
 from zktui.core.kube.overrides import parse_override_annotations
-from zktui.maintenance.engine.give_back import GIVEN_BACK_CODE
+from zktui.maintenance.engine.drain.give_back import GIVEN_BACK_CODE
 from zktui.maintenance.model.keeper import is_keeper, list_peers
-from zktui.maintenance.model.run import RunStatus
+from zktui.safety.lease.run_header import RunStatus
 
 SPEC = PodSpec(containers=(Container("keeper", "clickhouse/clickhouse-keeper:25.8"),))
 CHK_LABEL = "clickhouse-keeper.altinity.com/chk"

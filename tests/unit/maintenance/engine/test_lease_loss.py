@@ -8,9 +8,10 @@ from tests.unit.maintenance.schedules.runner import Schedule
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.interfaces import NoResponse, Rejection
-from zktui.maintenance.model.run import NodeStep, RunStatus
+from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.state.effects import Input, ReplyInput
 from zktui.maintenance.state.run_state import MachineState
+from zktui.safety.lease.run_header import RunStatus
 
 
 def test_journal_failure_after_lease_loss_still_reports_cordoned_nodes() -> None:

@@ -22,14 +22,15 @@ from tests.unit.maintenance.cases import (
     summarize,
 )
 from zktui.core.interfaces import NoResponse, Rejection, Success
-from zktui.maintenance.engine import finish, lease_renewal
-from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
-from zktui.maintenance.model.unknown_servers import ReplacementTracker
+from zktui.maintenance.engine.lifecycle import finish, lease_renewal
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.state.effects import AppendEvent, CreateLease, ReadSnapshot, UpdateLease
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import encode_record
 from zktui.maintenance.state.run_state import ForbiddenPeriod
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.safety.model.unknown_servers import ReplacementTracker
 
 NEW = THREE.lease_state(held={}, renewed_at={}, acquired=frozenset())
 MISSING, FREE, TAKEN = NEW.read("leases", ABSENT), NEW.lease_is(holder=""), NEW.lease_is(holder="bob")

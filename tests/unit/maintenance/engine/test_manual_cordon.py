@@ -12,12 +12,12 @@ from tests.unit.maintenance.engine.work_helpers import advance_time, resume_by_i
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.kube.objects import Lease, Node
-from zktui.maintenance.model.errors import LeaseHeldError, ReadOnlyError, RunStartError
-from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION
 from zktui.maintenance.model.options import NO_HOLD, Hold
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.report.archive import find_runs
 from zktui.maintenance.state.node_annotations import build_cordon_annotations
+from zktui.safety.model.errors import LeaseHeldError, ReadOnlyError, RunStartError
+from zktui.safety.model.object_names import LEASE_NAME, RUN_ANNOTATION
 
 
 def get_node(harness: Harness, name: str = "node-2") -> Node:

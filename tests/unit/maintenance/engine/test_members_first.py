@@ -14,13 +14,15 @@ from tests.unit.maintenance.sim.guarded_pods import GuardKind, add_guarded_pod
 from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import NodeInfo
-from zktui.maintenance.engine import evict, give_back, node_steps
-from zktui.maintenance.model.eviction_result import EvictionOutcome
+from zktui.maintenance.engine import node_steps
+from zktui.maintenance.engine.drain import evict, give_back
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
-from zktui.maintenance.model.unknown_servers import ReplacementTracker
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.waits import Awaited
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.eviction_result import EvictionOutcome
+from zktui.safety.model.unknown_servers import ReplacementTracker
 from zktui.tui.maintenance.panels.safety import build_run_headline
 
 DISK_PDB = make_budget(

@@ -15,7 +15,8 @@ from tests.unit.maintenance.engine.work_helpers import (
 )
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from zktui.maintenance.model.options import NO_HOLD, Hold
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
+from zktui.safety.lease.run_header import RunStatus
 
 
 def list_codes(engine):

@@ -15,8 +15,8 @@ from tests.unit.maintenance.engine.work_helpers import (
 from tests.unit.maintenance.resume.interrupted_runs import kill_run
 from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.kube.objects import Taint
-from zktui.maintenance.model.run import RunStatus
-from zktui.maintenance.state.lease import RENEW_INTERVAL
+from zktui.safety.lease.holder import RENEW_INTERVAL
+from zktui.safety.lease.run_header import RunStatus
 
 pytestmark = pytest.mark.slow
 

@@ -3,11 +3,12 @@
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import NOW, ONE, THREE, list_events
 from zktui.core.diagnosis.facts import Lookup
-from zktui.maintenance.engine.diagnosis import SCHEDULER_RETRY_SECONDS, report_causes
-from zktui.maintenance.engine.quorum_tracker import ANNOUNCE_AFTER, track_quorum
+from zktui.maintenance.engine.ensembles.diagnosis import SCHEDULER_RETRY_SECONDS, report_causes
+from zktui.maintenance.engine.ensembles.quorum_tracker import track_quorum
 from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.state.effects import AppendEvent
 from zktui.maintenance.state.run_state import QuorumObservation
+from zktui.safety.monitor.quorum_tally import ANNOUNCE_AFTER
 
 PENDING = (
     THREE.pending("zk-0")

@@ -14,7 +14,8 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
+from zktui.safety.lease.run_header import RunStatus
 
 pytestmark = pytest.mark.slow
 

@@ -22,8 +22,10 @@ from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode, VoterView
-from zktui.maintenance.engine import cordon_owner, node_steps, pause, state_machine
-from zktui.maintenance.model.node_checks import Baseline, Workload
+from zktui.maintenance.engine import node_steps, state_machine
+from zktui.maintenance.engine.lifecycle import pause
+from zktui.maintenance.engine.nodes import cordon_owner
+from zktui.maintenance.model.node_checks import Baseline
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.run import (
     NodeStep,
@@ -32,6 +34,7 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.state.effects import AnnotateNode, CordonNode, ReadSnapshot, TimerInput
 from zktui.maintenance.state.run_state import QuorumObservation, StepContext
 from zktui.maintenance.state.waits import Awaited
+from zktui.safety.model.workload import Workload
 
 NEXT = THREE.at(NodeStep.ACQUIRE)
 FOREIGN_CORDON = NEXT.cordoned_by("")

@@ -26,11 +26,12 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.node_work import WaitKind, WorkChoice, WorkOutcome
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.options import Hold, HoldKind, NodeCheck
-from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
-from zktui.maintenance.state.journal import to_json
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
+from zktui.safety.journal.file import to_json
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName
+from zktui.safety.model.object_names import RUN_ANNOTATION
 
 pytestmark = pytest.mark.slow
 

@@ -14,7 +14,8 @@ from tests.unit.maintenance.engine.work_helpers import (
     wait_for_command,
 )
 from tests.unit.maintenance.sim.fakes import FakeQuorumBoundMemberClient, make_harness
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
+from zktui.safety.lease.run_header import RunStatus
 
 pytestmark = pytest.mark.slow
 

@@ -19,13 +19,14 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.interfaces import Rejection
 from zktui.core.kube.labels import Selector
 from zktui.core.zookeeper.peer_paths import PathKind
-from zktui.maintenance.engine import evict, ordinary_pods
-from zktui.maintenance.model.eviction_result import EvictionOutcome
-from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.engine.drain import evict, ordinary_pods
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand
 from zktui.maintenance.report.brief import build_unusual_section
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.state.lease_record import encode_record
 from zktui.maintenance.state.waits import Awaited
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.eviction_result import EvictionOutcome
 
 NODE = "node-1"
 

@@ -21,10 +21,11 @@ from tests.unit.maintenance.sim.journals import find_events
 from zktui.cli.handlers.run_follower import format_ending, get_exit_code
 from zktui.maintenance.model.options import Hold, HoldKind, NodeCheck
 from zktui.maintenance.model.outcome import UnplannedKind
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
+from zktui.safety.lease.run_header import RunStatus
 
 pytestmark = pytest.mark.slow
 

@@ -11,8 +11,9 @@ from tests.unit.maintenance.sim.journals import find_events
 from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.interfaces import NoResponse
 from zktui.maintenance.model.outcome import UnplannedKind
-from zktui.maintenance.model.run import NodeStep, RunStatus
+from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.report.model import build_report
+from zktui.safety.lease.run_header import RunStatus
 
 pytestmark = pytest.mark.slow
 

@@ -5,10 +5,10 @@ from msgspec.structs import replace
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import DENIED, FAILED, NOW, THREE, make_other_pod, seen
 from zktui.core.kube.objects import Container, OwnerReference, PodSpec, Toleration
-from zktui.maintenance.engine.pod_list import ListingError, ListingFailure, list_pods
+from zktui.maintenance.engine.nodes.pod_list import ListingError, ListingFailure, list_pods
 from zktui.maintenance.model.run import PodStep
-from zktui.maintenance.model.unknown_servers import ReplacementTracker
-from zktui.maintenance.snapshot.cluster_snapshot import Observation, OwnerKey
+from zktui.safety.model.unknown_servers import ReplacementTracker
+from zktui.safety.snapshot.cluster_snapshot import Observation, OwnerKey
 
 UNREAD, NEEDS_USER, NEEDS_REVIEW = ListingFailure
 TOLERANT = PodSpec(tolerations=(Toleration(operator="Exists"),))

@@ -19,8 +19,9 @@ from tests.unit.maintenance.engine.work_helpers import (
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.options import Hold, HoldKind, Until
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.report.model import build_report
+from zktui.safety.lease.run_header import RunStatus
 
 pytestmark = pytest.mark.slow
 

@@ -12,10 +12,11 @@ from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
-from zktui.maintenance.engine.quorum_tracker import describe_quorum
+from zktui.maintenance.engine.ensembles.quorum_tracker import describe_quorum
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.run import JournalEvent, RunStatus
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.lease.run_header import RunStatus
 
 OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 5.0))
 

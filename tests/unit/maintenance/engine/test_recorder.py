@@ -18,12 +18,13 @@ from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary, Rejection, Reply
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.options import Hold
-from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, RunCommand
 from zktui.maintenance.report.archive import find_runs, list_runs
 from zktui.maintenance.report.as_json import encode_report, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport, build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS
+from zktui.safety.lease.run_header import RunStatus
 
 pytestmark = pytest.mark.slow
 

@@ -4,14 +4,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.maintenance.gates.stranded_members import get_discard_action, make_stranded_member_world
+from tests.unit.maintenance.rules.stranded_members import get_discard_action, make_stranded_member_world
 from tests.unit.maintenance.sim.fakes import Harness
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, PodKey, Taint, VolumeClaim
-from zktui.maintenance.engine.remediate import interpret_reply
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.plan import GateName
+from zktui.maintenance.engine.requests.remediate import interpret_reply
 from zktui.maintenance.state.effects import CreateBudget, DeletePod, Remediation, TaintNode
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.gate import GateName
 
 
 async def test_member_is_not_discarded_while_another_is_disrupted(

@@ -4,8 +4,9 @@ from tests.tables import for_each
 from tests.unit.maintenance.cases import FIVE, ONE, THREE, make_other_pod, with_data_on
 from tests.unit.maintenance.engine.helpers import list_advice
 from zktui.core.kube.objects import PodSpec, Taint
-from zktui.maintenance.engine import node_steps, pause
-from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine import node_steps
+from zktui.maintenance.engine.lifecycle import pause
+from zktui.maintenance.engine.lifecycle.finish import fail_run
 from zktui.maintenance.model.options import NodeCheck, Until
 from zktui.maintenance.model.run import NodeStep, PodStep
 

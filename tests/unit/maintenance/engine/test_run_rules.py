@@ -21,14 +21,15 @@ from zktui.core.interfaces import NoResponse, Success
 from zktui.core.kube.objects import Taint
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.engine import cordon_owner, node_steps, pause, state_machine
-from zktui.maintenance.engine.observe import observe
-from zktui.maintenance.model.node_checks import Baseline, CheckWait, Workload
+from zktui.maintenance.engine import node_steps, state_machine
+from zktui.maintenance.engine.ensembles.observe import observe
+from zktui.maintenance.engine.lifecycle import pause
+from zktui.maintenance.engine.nodes import cordon_owner
+from zktui.maintenance.model.node_checks import Baseline, CheckWait
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
 from zktui.maintenance.model.outcome import UnplannedKind
-from zktui.maintenance.model.plan import Action, ActionKind
-from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand
 from zktui.maintenance.state.effects import (
     Change,
     CommandInput,
@@ -45,14 +46,12 @@ from zktui.maintenance.state.effects import (
 )
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import encode_record
-from zktui.maintenance.state.run_state import (
-    ForbiddenPeriod,
-    PauseReason,
-    QuorumObservation,
-    StepContext,
-    Surroundings,
-)
+from zktui.maintenance.state.run_state import ForbiddenPeriod, QuorumObservation, StepContext, Surroundings
 from zktui.maintenance.state.waits import Awaited
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.finding import Action, ActionKind
+from zktui.safety.model.pause_reason import PauseReason
+from zktui.safety.model.workload import Workload
 
 NEXT = THREE.at(NodeStep.ACQUIRE)
 """node-1 is about to be cordoned. Until then, its step is "claim"."""

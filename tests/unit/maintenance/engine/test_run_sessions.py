@@ -15,13 +15,13 @@ from zktui.cli.handlers.run_follower import get_exit_code
 from zktui.core.interfaces import LogBatch, ProbeSession, ProbeSummary
 from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.own_sessions import AbandonedSession, register_session
-from zktui.maintenance.engine import session_counter
 from zktui.maintenance.model.options import Hold, HoldKind
 from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.report.archive import find_runs
 from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
+from zktui.safety.monitor import session_counter
 from zktui.util.text import format_rfc3339
 
 pytestmark = pytest.mark.slow

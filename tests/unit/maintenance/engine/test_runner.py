@@ -19,13 +19,15 @@ from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, StatusCause
 from zktui.core.kube.objects import Lease, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
-from zktui.maintenance.model.errors import PlanBlockedError, ReadOnlyError, RunInProgressError
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.plan import ActionKind, GateName, GateStatus
-from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
-from zktui.maintenance.snapshot.collect import discover_ensembles, read_snapshot
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand
 from zktui.maintenance.state.journal import read_journal
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import PlanBlockedError, ReadOnlyError, RunInProgressError
+from zktui.safety.model.finding import ActionKind
+from zktui.safety.model.gate import GateName, GateStatus
+from zktui.safety.snapshot.collect import discover_ensembles, read_snapshot
+from zktui.safety.snapshot.scope import SnapshotScope
 from zktui.util.redact import REDACTED
 
 
@@ -429,7 +431,7 @@ async def test_bug_after_a_read_fails_the_run_instead_of_hanging(tmp_path, monke
     def fail(*_):
         raise LookupError
 
-    monkeypatch.setattr("zktui.maintenance.engine.recorder.RunRecorder.on_snapshot", fail)
+    monkeypatch.setattr("zktui.maintenance.engine.records.recorder.RunRecorder.on_snapshot", fail)
     harness = make_harness(tmp_path)
     await start_run(harness, ALL_NODES)
     assert (await wait_for_run_end(harness)).reason_code == "internal-error"

@@ -9,8 +9,9 @@ from tests.unit.maintenance.cases import unpack_evictions
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.journals import find_events
 from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, run_schedule
-from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep
 from zktui.maintenance.state.effects import CordonNode, Input
+from zktui.safety.lease.run_header import RunStatus
 
 
 @dataclass

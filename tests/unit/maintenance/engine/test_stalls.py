@@ -5,7 +5,8 @@ from tests.unit.maintenance.cases import FAILED, NOW, THREE, summarize
 from zktui.maintenance.engine.stalls import fail_if_stalled
 from zktui.maintenance.model.node_checks import CheckWait
 from zktui.maintenance.model.options import NodeCheck
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import NodeStep, PodStep
+from zktui.safety.lease.run_header import RunStatus
 
 DRAINING = THREE.own_cordon(NodeStep.DRAIN).given(timeout=30).track("zk-0", PodStep.GATE)
 PAUSED = DRAINING.run(status=RunStatus.PAUSED)

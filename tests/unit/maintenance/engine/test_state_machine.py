@@ -27,10 +27,8 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
 from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep
 from zktui.maintenance.report.model import build_report
-from zktui.maintenance.snapshot.cluster_snapshot import Observation
 from zktui.maintenance.state.effects import (
     Change,
     CordonNode,
@@ -41,6 +39,9 @@ from zktui.maintenance.state.effects import (
     SnapshotInput,
     UpdateLease,
 )
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName
+from zktui.safety.snapshot.cluster_snapshot import Observation
 
 
 def is_creating_lease(s: Scenario) -> bool:

@@ -12,12 +12,13 @@ from tests.unit.maintenance.sim.fakes import FakeQuorumBoundMemberClient, Harnes
 from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.gates.remediations import build_out_of_service_action
-from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
-from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
+from zktui.safety.gates.repairs import build_out_of_service_action
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.finding import POWERED_OFF_CONFIRMATION
+from zktui.safety.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.safety.snapshot.member_queries import POLL_TIMEOUT
 
 UNCORDON_TIMEOUT = 5.7
 """The seconds for two rounds of polls of unresponsive members, one more for the node's heartbeat, and the Lease."""

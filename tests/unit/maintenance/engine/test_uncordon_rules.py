@@ -34,15 +34,16 @@ from tests.unit.maintenance.engine.hold_cases import (
 )
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.maintenance.engine import hold, node_heartbeat, node_steps
+from zktui.maintenance.engine import node_steps
+from zktui.maintenance.engine.hold import hold_step, node_heartbeat
 from zktui.maintenance.model.node_checks import Agent, Baseline
 from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeHealth, NodeWork, WorkOutcome
-from zktui.maintenance.model.object_names import RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.state import node_annotations
 from zktui.maintenance.state.run_state import Heartbeat, QuorumObservation, SeenBoot
 from zktui.maintenance.state.waits import Awaited
+from zktui.safety.model.object_names import RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
 
 WITH_QUORUM = {THREE.ensemble.key: QuorumObservation(QuorumHealth.QUORUM, 3, "zk-1", (NOW, NOW))}
 DRAINED = THREE.own_cordon(NodeStep.DRAINED).add(BARE).observed_state(quorums=WITH_QUORUM)
@@ -143,7 +144,7 @@ def test_event_is_routine_unless_a_person_has_to_act(case, kind, routine):
     }
 )
 def test_seconds_until_the_user_can_release_a_node(case, expected):
-    assert hold.get_release_delay(case.context) == expected
+    assert hold_step.get_release_delay(case.context) == expected
 
 
 AFTER_COMMAND = NEVER_HELD.given(exec=COMMAND).at(work=SUCCEEDED)

@@ -18,8 +18,10 @@ from tests.unit.maintenance.sim.fakes import Harness
 from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.kube.objects import Container, OwnerReference, PodSpec
 from zktui.core.kube.overrides import parse_override_annotations
-from zktui.maintenance.model.plan import FindingLevel, GateName, GateStatus
-from zktui.maintenance.model.run import CommandKind, PodStep, Run, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, PodStep, Run, RunCommand
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.model.gate import GateName, GateStatus
 
 PODSET_OWNER = OwnerReference("StrimziPodSet", "my-zk", "podset-1", "core.strimzi.io/v1beta2")
 FORCE_OPTIONS = replace(FAST_OPTIONS, force=True)

@@ -3,9 +3,11 @@
 from tests.tables import for_each
 from tests.unit.maintenance.cases import FAILED, FIVE, THREE, after, list_events, summarize
 from zktui.core.kube.objects import PodSpec, Taint
-from zktui.maintenance.engine import node_steps, pause
+from zktui.maintenance.engine import node_steps
+from zktui.maintenance.engine.lifecycle import pause
 from zktui.maintenance.model.options import Hold, HoldKind, Until
-from zktui.maintenance.model.run import NodeStep, RunStatus
+from zktui.maintenance.model.run import NodeStep
+from zktui.safety.lease.run_header import RunStatus
 
 YES = frozenset({"no-landing"})
 ROOMY = THREE.own_cordon(NodeStep.DRAIN).track("zk-0").planned_for("node-4")

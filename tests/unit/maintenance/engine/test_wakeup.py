@@ -14,8 +14,9 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.runner import Engine, StoreWatch, watch_store
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.state.effects import ReadSnapshot
+from zktui.safety.lease.run_header import RunStatus
 
 HOLD_OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.ASK))
 

@@ -22,7 +22,8 @@ from tests.unit.maintenance.engine.hold_cases import (
 )
 from zktui.core.kube.objects import Lease, NodeInfo
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.engine import exec_steps, node_steps, node_work, until
+from zktui.maintenance.engine import node_steps
+from zktui.maintenance.engine.hold import exec_steps, node_work, until
 from zktui.maintenance.model.node_work import (
     SSH_DISCONNECT_CODE,
     ExecStatus,
@@ -33,10 +34,11 @@ from zktui.maintenance.model.node_work import (
     WorkChoice,
 )
 from zktui.maintenance.model.options import ExecCommand, NodeCheck, Until
-from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunCommand
 from zktui.maintenance.state.effects import AttachExec, StopExec, UpdateLease
 from zktui.maintenance.state.run_state import Heartbeat, SeenBoot
 from zktui.maintenance.state.waits import Awaited
+from zktui.safety.lease.run_header import RunStatus
 
 QUORUM_UNKNOWN = DUE.observed_state(quorums={})
 LANDED = DUE.add(make_other_pod("web-1"))

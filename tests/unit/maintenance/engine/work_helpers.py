@@ -6,9 +6,9 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
-from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, OptionChanges, Until
 from zktui.maintenance.model.run import CommandKind, RunCommand
+from zktui.safety.model.object_names import STATE_ANNOTATION
 
 COMMAND = ExecCommand("patch --key hunter2 {node}")
 EXEC = replace(FAST_OPTIONS, hold=NO_HOLD, exec=COMMAND)

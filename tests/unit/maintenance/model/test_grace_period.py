@@ -15,8 +15,8 @@ from tests.unit.maintenance.resume.interrupted_runs import (
     start_and_kill_run,
 )
 from tests.unit.maintenance.sim.cluster import NAMESPACE
-from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.options import Options
+from zktui.safety.model.object_names import STATE_ANNOTATION
 
 
 def make_grace_options(seconds: int | None) -> Options:

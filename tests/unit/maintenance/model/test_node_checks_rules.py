@@ -2,8 +2,9 @@
 
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import TIMESTAMP, make_node, make_other_pod
-from zktui.maintenance.model.node_checks import CLOCK_MARGIN, Census, CheckStatus, NodeCheckResult, PoolRecord, Workload
+from zktui.maintenance.model.node_checks import CheckStatus, NodeCheckResult, PoolRecord
 from zktui.maintenance.model.options import NodeCheck
+from zktui.safety.model.workload import CLOCK_MARGIN, Census, Workload
 
 CUTOFF = TIMESTAMP - CLOCK_MARGIN
 OLD, AT_CUTOFF = make_node("old", created_at=CUTOFF - 1), make_node("at-cutoff", created_at=CUTOFF)

@@ -22,9 +22,11 @@ from zktui.core.kube.labels import Requirement, Selector, parse_selector
 from zktui.core.kube.objects import AffinityTerm, Container, Lease, OwnerReference, PodSpec
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, ServerMode
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.plan import DrainAction, FindingLevel, GateName, PlanStepKind
+from zktui.maintenance.model.plan import DrainAction, PlanStepKind
 from zktui.maintenance.planner.document.overview import build_plan_document
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.model.gate import GateName
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey
 
 
 @pytest.mark.parametrize("name", ["zk-1", "pod/zk-1", f"{NAMESPACE}/zk-1"])

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.plan_helpers import edit_members, edit_node_labels, make_drain_plan, make_world
 from tests.unit.maintenance.sim.cluster import SELECTOR
 from zktui.core.kube.objects import AffinityTerm
-from zktui.maintenance.model.plan import FindingLevel
+from zktui.safety.model.finding import FindingLevel
 
 ZONE = "topology.kubernetes.io/zone"
 

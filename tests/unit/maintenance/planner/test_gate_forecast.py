@@ -11,10 +11,11 @@ from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.fakes import Harness
 from zktui.cli.handlers.maintain import get_plan_exit_code
 from zktui.core.kube.objects import Lease, Taint
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.plan import FindingLevel, GateName
-from zktui.maintenance.model.run import RunStatus
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.model.gate import GateName
 
 KURED_TAINT = Taint("weave.works/kured-node-reboot", "PreferNoSchedule")
 OPTIONS = Options(ignore_daemonsets=True, dwell=1.0, hold=Hold(HoldKind.SECONDS, 0.0), delete_emptydir_data=True)

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from tests.tables import for_each, row
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, get_finding_codes, make_drain_plan, make_world
 from tests.unit.maintenance.sim.guarded_pods import GuardKind, add_guarded_pod
-from zktui.maintenance.model.plan import FindingLevel
+from zktui.safety.model.finding import FindingLevel
 
 CODES = {"member-first", "member-needs-node", "gate-closed", "budget-never"}
 

@@ -8,7 +8,7 @@ from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.interfaces import Rejection, Reply
 from zktui.core.kube.objects import Node, Taint
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.errors import NoNodesError
+from zktui.safety.model.errors import NoNodesError
 
 
 async def select_nodes(harness: Harness, selector: str = "", *, ensemble_nodes: bool = False) -> tuple[str, ...]:

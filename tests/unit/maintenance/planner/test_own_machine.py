@@ -16,9 +16,10 @@ from tests.unit.maintenance.engine.work_helpers import (
     wait_for_command,
 )
 from zktui.core.kube.objects import NodeInfo
-from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, RunCommand
 from zktui.maintenance.planner.own_machine import OWN_MACHINE_CODE, OwnMachine, check_own_machine
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import RunStartError, UnacknowledgedFindingError
 
 DRAIN = replace(EXEC, exec=None)
 ON_NODE = OwnMachine(boot_id="own-1", hostname="web-4")

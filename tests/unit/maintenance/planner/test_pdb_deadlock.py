@@ -9,9 +9,9 @@ from tests.unit.maintenance.cases import FAILED, NOW, THREE, make_other_pod
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, make_drain_plan, make_world
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, DisruptionBudget, OwnerReference, Pod, PodSpec
-from zktui.maintenance.model.plan import FindingLevel
 from zktui.maintenance.planner.build_plan import build_plan
-from zktui.maintenance.snapshot.cluster_snapshot import Observation
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.snapshot.cluster_snapshot import Observation
 
 DEADLOCK_CODE = "pdb-deadlock:default/broker"
 LABELS = {"app": "broker"}

@@ -18,7 +18,8 @@ from zktui.cli.handlers.maintain import format_plan
 from zktui.core.kube.objects import PodSpec, Taint
 from zktui.maintenance.engine import node_steps
 from zktui.maintenance.model.options import Hold, HoldKind, NodeCheck, Until
-from zktui.maintenance.model.plan import PendingUntil, PlanStepKind
+from zktui.maintenance.model.plan import PlanStepKind
+from zktui.safety.model.placement import PendingUntil
 
 NO_RETURN = "no-return:default/zk-0"
 NO_CAPACITY = frozenset({NodeCheck.CAPACITY})

@@ -19,9 +19,10 @@ from tests.unit.maintenance.plan_helpers import (
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, POD_SPEC, SimWorld
 from zktui.core.kube.objects import PodSpec
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberDetail, MemberSessions, Server, ServerMode
-from zktui.maintenance.model.plan import ActionKind, FindingLevel, GateName
 from zktui.maintenance.planner.node_order import count_elections, order_nodes
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.safety.model.finding import ActionKind, FindingLevel
+from zktui.safety.model.gate import GateName
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 
 
 def remove_anti_affinity(cluster: SimWorld) -> SnapshotEdit:

@@ -9,9 +9,9 @@ from tests.unit.maintenance.schedules.runner import read_snapshot
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.interfaces import NoResponse
 from zktui.core.zookeeper.types import MemberReport, ServerMode
-from zktui.maintenance.model.plan import FindingLevel
 from zktui.maintenance.planner.build_plan import build_plan
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.snapshot.scope import SnapshotScope
 
 SAYS_UNKNOWN = re.compile(r"unknown|timed out|[Cc]annot (read|verify)|could lose")
 FALSE_FACTS = re.compile(

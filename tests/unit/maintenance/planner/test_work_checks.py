@@ -17,11 +17,11 @@ from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.core.advice import command_hints
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import NodeInfo, Taint
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Hold, NodeCheck, Until
-from zktui.maintenance.model.plan import FindingLevel
 from zktui.maintenance.model.run import CommandKind, RunCommand
 from zktui.maintenance.planner.work_checks import check_default_cluster
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.finding import FindingLevel
 
 
 async def review(harness, options):

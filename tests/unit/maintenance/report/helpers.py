@@ -1,7 +1,7 @@
 """Builds the journal events that a report is made from, and reads the report."""
 
-from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.document import build_report_document
+from zktui.safety.journal.event import JournalEvent, JsonValue
 from zktui.util.document import Fields, to_raw_text
 
 T0 = 1_800_000_000.0

@@ -7,11 +7,12 @@ from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wai
 from tests.unit.maintenance.engine.work_helpers import REBOOT, REPLACE, make_work_harness, wait_for_command
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.run import JournalEvent, NodeStep
+from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.report.archive import list_runs
 from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
+from zktui.safety.journal.event import JournalEvent
 
 
 def read_evidence(state_dir):

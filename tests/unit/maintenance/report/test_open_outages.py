@@ -13,17 +13,18 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
-from zktui.maintenance.engine.quorum_tracker import describe_quorum
+from zktui.maintenance.engine.ensembles.quorum_tracker import describe_quorum
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.eviction_result import classify_reply
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.run import CommandKind, JournalEvent, JsonValue, NodeStep, RunCommand
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.report.archive import PastRun
 from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import RunReport, build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, describe_outages
 from zktui.maintenance.state.migrate import upgrade_journal
+from zktui.safety.journal.event import JournalEvent, JsonValue
+from zktui.safety.model.eviction_result import classify_reply
 from zktui.tui.reports.screen import build_run_row
 
 HEALTHY_EVENT = make_quorum_event(1, 3, "zk-0", (0.0, 0.1), None)

@@ -5,12 +5,12 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.report.helpers import T0, make_event, make_quorum_event
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
-from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.brief import build_unusual_section
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.report.outages import format_bound
+from zktui.safety.journal.event import JournalEvent
 
 
 def list_lines(report, term):

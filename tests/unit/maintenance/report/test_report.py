@@ -9,14 +9,14 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.report.helpers import make_event, make_quorum_event, read_summary
-from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.report import archive
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, list_runs, salvage_events, save_report
 from zktui.maintenance.report.as_json import encode_report, to_jsonl
 from zktui.maintenance.report.markdown import escape_markdown, to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN
-from zktui.maintenance.state.journal import FileJournal
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.journal.file import FileJournal
 
 
 def test_outage_bounds_come_from_poll_times() -> None:

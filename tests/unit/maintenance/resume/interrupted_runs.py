@@ -9,9 +9,10 @@ from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.run import NodeStep, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import NodeStep, UnfinishedRun
 from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.state.effects import ReadSnapshot
+from zktui.safety.lease.run_header import RunStatus
 
 QUICK_OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 1.0))
 MANUAL_HOLD_OPTIONS = replace(QUICK_OPTIONS, hold=Hold(HoldKind.ASK))

@@ -9,11 +9,11 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.cases import HOLDER, LEASE, RUN_ID, THREE
 from zktui.core.interfaces import ClusterContext
-from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.state.journal import get_journal_path
-from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
 from zktui.maintenance.state.lease_record import decode_record
-from zktui.maintenance.state.migrate import RECORD_VERSION
+from zktui.safety.journal.context import CONTEXT_KEY, context_to_json
+from zktui.safety.lease.run_header import RECORD_VERSION
+from zktui.safety.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
 
 PROD = ClusterContext("prod", "", "https://prod.example", "", "default")
 NODES = THREE.cordoned_by(RUN_ID).nodes

@@ -3,9 +3,11 @@
 from tests.unit.maintenance.cases import HOLDER, RUN_ID, THREE, TIMESTAMP, make_other_pod
 from zktui.core.kube.objects import NodeInfo
 from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkOutcome
-from zktui.maintenance.model.run import JournalEvent, NodeStep, RunStatus
+from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.lease_record import LeaseRecord
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.lease.run_header import RunStatus
 
 CORDONED = THREE.cordoned_by(RUN_ID)
 DRAINING = THREE.own_cordon(NodeStep.DRAIN)

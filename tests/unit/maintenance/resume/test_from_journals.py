@@ -13,12 +13,14 @@ from zktui.core.advice import command_hints
 from zktui.core.advice.command_hints import ConnectionFlags, use_cluster
 from zktui.core.interfaces import ClusterContext, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
-from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.report.model import build_report
 from zktui.maintenance.resume.from_journals import list_journaled_runs
 from zktui.maintenance.resume.from_leases import LeaseObserver, LeaseScan
-from zktui.maintenance.state.journal import FileJournal, get_journal_path, iter_journals, read_journal
-from zktui.maintenance.state.journal_metadata import context_to_json, find_context
+from zktui.maintenance.state.journal import get_journal_path, iter_journals, read_journal
+from zktui.maintenance.state.journal_metadata import find_context
+from zktui.safety.journal.context import context_to_json
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.journal.file import FileJournal
 
 PROD = ClusterContext("prod", "c1", "https://prod.example:6443", "ann", NAMESPACE, "/home/ann/.kube/prod")
 STAGING = ClusterContext("staging", "c2", "https://staging.example:6443", "ann", NAMESPACE, "/home/ann/.kube/staging")

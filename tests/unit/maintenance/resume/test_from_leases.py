@@ -23,20 +23,22 @@ from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import Harness
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply
 from zktui.core.kube.objects import Container, Lease, PodKey, PodSpec, StatefulSet
-from zktui.maintenance.model.errors import (
+from zktui.maintenance.model.options import NO_HOLD, OptionChanges
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, UnfinishedRun
+from zktui.maintenance.service import MaintenanceService
+from zktui.maintenance.state.journal import list_run_journals, read_journal
+from zktui.maintenance.state.lease_record import decode_record
+from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
+from zktui.safety.journal.file import FileJournal, has_live_writer
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import (
     ConfirmationMissingError,
     ReadOnlyError,
     RunInProgressError,
     RunStartError,
     RunStillHeldError,
 )
-from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
-from zktui.maintenance.model.options import NO_HOLD, OptionChanges
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus, UnfinishedRun
-from zktui.maintenance.service import MaintenanceService
-from zktui.maintenance.state.journal import FileJournal, has_live_writer, list_run_journals, read_journal
-from zktui.maintenance.state.lease_record import decode_record
-from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
+from zktui.safety.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
 
 
 def make_remote_service(harness: Harness) -> MaintenanceService:

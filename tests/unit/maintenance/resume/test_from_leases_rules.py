@@ -23,12 +23,6 @@ from tests.unit.maintenance.resume.leftovers import (
 )
 from zktui.core.interfaces import ClusterContext, NoResponse, Rejection, Success
 from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult
-from zktui.maintenance.model.object_names import (
-    PRIMARY_NAMESPACE_ANNOTATION,
-    RUN_ANNOTATION,
-    SAVED_AUTOSCALER_ANNOTATION,
-    STATE_ANNOTATION,
-)
 from zktui.maintenance.model.options import ExecCommand, Options
 from zktui.maintenance.model.run import PodStep
 from zktui.maintenance.resume.from_journals import list_journaled_runs
@@ -42,7 +36,13 @@ from zktui.maintenance.resume.from_leases import (
 )
 from zktui.maintenance.state.exec_files import save_command
 from zktui.maintenance.state.exec_process import NOT_FOUND
-from zktui.maintenance.state.lease import LEASE_SECONDS
+from zktui.safety.lease.holder import LEASE_SECONDS
+from zktui.safety.model.object_names import (
+    PRIMARY_NAMESPACE_ANNOTATION,
+    RUN_ANNOTATION,
+    SAVED_AUTOSCALER_ANNOTATION,
+    STATE_ANNOTATION,
+)
 
 TIMEOUT, FORBIDDEN = NoResponse("timed out", 0), Rejection(403, "Forbidden", "forbidden", 0)
 HELD, REUSED = lease(RUNNING), lease(record(node(2, "verified"), run="run-2", status="done"))

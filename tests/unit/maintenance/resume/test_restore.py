@@ -8,12 +8,13 @@ from msgspec.structs import replace
 from tests.unit.maintenance.schedules.runner import FaultProfile
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, make_kill_schedule, run_schedule
-from zktui.maintenance.model.object_names import STATE_ANNOTATION
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.resume.restore import IN_DOUBT_TIMEOUT
 from zktui.maintenance.state.effects import CordonNode, EvictPod
 from zktui.maintenance.state.lease_record import decode_record
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.object_names import STATE_ANNOTATION
 
 
 @functools.cache

@@ -24,10 +24,13 @@ from tests.unit.maintenance.resume.restore_cases import (
     WEB,
     make_record,
 )
-from zktui.maintenance.engine import cordon_owner, extra_uncordons, give_back, node_steps
-from zktui.maintenance.engine.observe import observe
-from zktui.maintenance.model.plan import Finding, FindingLevel, NodePlan
-from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep
+from zktui.maintenance.engine import node_steps
+from zktui.maintenance.engine.drain import give_back
+from zktui.maintenance.engine.ensembles.observe import observe
+from zktui.maintenance.engine.nodes import cordon_owner
+from zktui.maintenance.engine.requests import extra_uncordons
+from zktui.maintenance.model.plan import NodePlan
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.resume.restore import (
     ResumeInput,
     list_members_down,
@@ -39,6 +42,8 @@ from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.journal import EvictionStatus
 from zktui.maintenance.state.past_evictions import PastEviction
 from zktui.maintenance.state.run_state import StepContext
+from zktui.safety.journal.event import JournalKind
+from zktui.safety.model.finding import Finding, FindingLevel
 
 FINISHED = THREE.at(NodeStep.VERIFIED)
 OWNER_FORGOTTEN = DRAINING.node(cordon_managers=("ancient-changes",))

@@ -21,12 +21,13 @@ from tests.unit.maintenance.engine.work_helpers import (
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.commands import FakeLauncher
 from zktui.cli.handlers.run_follower import get_exit_code
-from zktui.maintenance.model.errors import CommandMissingError, RunStartError
 from zktui.maintenance.model.node_work import WorkChoice
 from zktui.maintenance.model.options import ExecCommand, Hold, OptionChanges, Until
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.state.exec_files import get_output_path, get_status_path
 from zktui.maintenance.state.exec_output import format_header
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import CommandMissingError, RunStartError
 from zktui.tui.maintenance.panels.node_state import build_node_states
 from zktui.tui.maintenance.panels.summary import build_outcome_rows
 

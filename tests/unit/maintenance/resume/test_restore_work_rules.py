@@ -7,9 +7,10 @@ from tests.unit.maintenance.cases import THREE
 from tests.unit.maintenance.resume.restore_cases import COMPLETED, HEALTH, UNSTARTED, journal, make_record
 from zktui.maintenance.model.node_work import ExecStatus, NodeCommandResult, NodeWork, WorkOutcome
 from zktui.maintenance.model.options import ExecCommand
-from zktui.maintenance.model.run import JournalKind, NodeStep
+from zktui.maintenance.model.run import NodeStep
 from zktui.maintenance.resume.restore_work import is_command_needed, may_be_running, restore_finished_work, restore_work
 from zktui.maintenance.state.intent import Intent, IntentVerb
+from zktui.safety.journal.event import JournalKind
 
 HELD = THREE.given(exec=ExecCommand("reboot")).at(NodeStep.HOLD)
 ANNOUNCED, INFO = Intent(IntentVerb.EXEC, "node-1"), {"bootId": "a"}

@@ -17,18 +17,19 @@ from tests.unit.maintenance.engine.work_helpers import (
 )
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.object_names import STATE_ANNOTATION
-from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, RunCommand
 from zktui.maintenance.resume.from_leases import MAX_LOCAL_RUNS
 from zktui.maintenance.resume.stopped_runs import REPEAT_CODE
-from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.maintenance.state.run_history import (
     HISTORY_ANNOTATION,
     MAX_HISTORY_BYTES,
     archive_previous_run,
     find_finished_since,
 )
+from zktui.safety.lease.lock import LeaseLock
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.object_names import STATE_ANNOTATION
 
 pytestmark = pytest.mark.slow
 

@@ -28,21 +28,25 @@ from tests.unit.maintenance.resume.restore_cases import COMPLETED, DRAINING, EVI
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import NodeInfo, PodSpec
 from zktui.core.zookeeper.types import DataDirs, EnsembleKey
-from zktui.maintenance.engine import lease_renewal, state_machine
-from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.engine import state_machine
+from zktui.maintenance.engine.lifecycle import lease_renewal
 from zktui.maintenance.model.node_work import NodeWork
-from zktui.maintenance.model.object_names import PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Until
-from zktui.maintenance.model.plan import DrainAction, Finding, FindingLevel
-from zktui.maintenance.model.run import JournalKind, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.plan import DrainAction
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.planner.own_machine import OwnMachine
 from zktui.maintenance.resume.from_leases import LeasedRun
 from zktui.maintenance.resume.takeover import RunLoader, require_takeover_allowed
-from zktui.maintenance.snapshot.capacity import MAX_BATCHES, NODE_BATCH_SIZE
 from zktui.maintenance.state.effects import StartInput
 from zktui.maintenance.state.lease_record import decode_record, encode_record
 from zktui.maintenance.state.run_state import StepContext
 from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
+from zktui.safety.journal.event import JournalKind
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.object_names import PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION
+from zktui.safety.snapshot.capacity import MAX_BATCHES, NODE_BATCH_SIZE
 
 KEY, ZK = THREE.ensemble.key, THREE.ensemble.statefulset
 ZK_B = replace(ZK, name="zk-b", uid="sts-b")

@@ -11,9 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from tests.unit.maintenance.schedules.faults import COMMAND_KINDS
 from zktui.core.interfaces import Rejection, Reply, Success
-from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
-from zktui.maintenance.model.plan import GateName, GateStatus
-from zktui.maintenance.model.run import NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.state.effects import (
     CommandInput,
     CordonNode,
@@ -25,6 +23,9 @@ from zktui.maintenance.state.effects import (
     SnapshotInput,
 )
 from zktui.maintenance.state.run_state import MachineState
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.eviction_result import EvictionOutcome, classify_reply
+from zktui.safety.model.gate import GateName, GateStatus
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.sim_engine import SimEngine

@@ -12,9 +12,9 @@ from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import SimWorld
 from zktui.maintenance.engine.state_machine import step
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import GateName
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep
 from zktui.maintenance.state.effects import EvictPod, Input, SnapshotInput
+from zktui.safety.model.gate import GateName
 
 
 @dataclass

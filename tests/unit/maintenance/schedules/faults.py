@@ -10,8 +10,10 @@ from tests.unit.maintenance.sim.controllers import SimNode
 from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.kube.objects import Taint
 from zktui.core.zookeeper.peer_paths import PathKind
-from zktui.maintenance.model.plan import Action, ActionKind, GateName
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
+from zktui.maintenance.model.run import CommandKind, NodeStep
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.finding import Action, ActionKind
+from zktui.safety.model.gate import GateName
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.runner import Schedule

@@ -14,11 +14,8 @@ from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.zookeeper.peer_paths import PathKind
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, parse_ordinal
-from zktui.maintenance.model.object_names import RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION, STATE_ANNOTATION
 from zktui.maintenance.model.options import HoldKind
-from zktui.maintenance.model.plan import GateName
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand, RunStatus
-from zktui.maintenance.snapshot.paths import PATH_MAX_AGE
+from zktui.maintenance.model.run import CommandKind, NodeStep, RunCommand
 from zktui.maintenance.state.effects import (
     AnnotateNode,
     AppendEvent,
@@ -36,10 +33,14 @@ from zktui.maintenance.state.effects import (
     StartInput,
     UpdateLease,
 )
-from zktui.maintenance.state.lease import MAX_RENEWAL_AGE
 from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
 from zktui.maintenance.state.node_annotations import AUTOSCALER_ANNOTATIONS
 from zktui.maintenance.state.run_state import MachineState
+from zktui.safety.lease.holder import MAX_RENEWAL_AGE
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName
+from zktui.safety.model.object_names import RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION, STATE_ANNOTATION
+from zktui.safety.snapshot.paths import PATH_MAX_AGE
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.sim_engine import SimEngine

@@ -7,10 +7,10 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import start_run
 from tests.unit.maintenance.engine.work_helpers import EXEC, REBOOT, REPLACE, advance_time, choose, make_work_harness
-from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.node_work import ExecStatus, WorkChoice
-from zktui.maintenance.model.object_names import RUN_ANNOTATION
 from zktui.maintenance.model.run import CommandKind, RunCommand
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.object_names import RUN_ANNOTATION
 
 COMMANDS = (CommandKind.UNCORDON, CommandKind.SKIP, CommandKind.PAUSE, CommandKind.ABORT, *[CommandKind.RESUME] * 3)
 

@@ -33,11 +33,11 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.model.run import CommandKind, NodeStep
-from zktui.maintenance.model.unknown_servers import UNKNOWN_SERVER_CODE
 from zktui.maintenance.planner.build_plan import build_plan
-from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import Input
 from zktui.maintenance.state.run_state import MachineState
+from zktui.safety.model.unknown_servers import UNKNOWN_SERVER_CODE
+from zktui.safety.snapshot.scope import SnapshotScope
 
 __all__ = ["HOLDER", "FaultProfile", "Schedule", "read_snapshot"]
 

@@ -13,8 +13,8 @@ from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause, Suc
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.state_machine import create_state, step
-from zktui.maintenance.model.plan import Action, ActionKind, GateName, Plan
-from zktui.maintenance.model.run import CommandKind, JournalEvent, RunCommand
+from zktui.maintenance.model.plan import Plan
+from zktui.maintenance.model.run import CommandKind, RunCommand
 from zktui.maintenance.state.effects import (
     AnnotateNode,
     AppendEvent,
@@ -37,6 +37,9 @@ from zktui.maintenance.state.effects import (
     UpdateLease,
 )
 from zktui.maintenance.state.run_state import MachineState
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.model.finding import Action, ActionKind
+from zktui.safety.model.gate import GateName
 
 
 class ScheduleContext(Protocol):

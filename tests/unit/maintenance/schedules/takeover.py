@@ -6,14 +6,14 @@ from typing import TYPE_CHECKING
 
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.snapshots import read_snapshot
-from zktui.maintenance.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
-from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
-from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.journal import EvictionStatus, get_eviction_status, has_holder
-from zktui.maintenance.state.lease import LEASE_SECONDS
 from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.lease.holder import LEASE_SECONDS
+from zktui.safety.model.object_names import RUN_ANNOTATION, STATE_ANNOTATION
+from zktui.safety.snapshot.scope import SnapshotScope
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.runner import Schedule

@@ -15,14 +15,15 @@ from tests.unit.maintenance.engine.helpers import list_advice, start_run
 from tests.unit.maintenance.engine.work_helpers import REBOOT, advance_time, choose, make_work_harness
 from tests.unit.maintenance.resume.interrupted_runs import kill_run
 from zktui.core.interfaces import Rejection, Success
-from zktui.maintenance.engine import exec_steps
-from zktui.maintenance.gates.exec_checks import ExecVerdict
-from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.engine.hold import exec_steps
 from zktui.maintenance.model.node_work import WorkChoice
-from zktui.maintenance.model.run import CommandKind, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, RunCommand
 from zktui.maintenance.resume import from_leases
+from zktui.maintenance.rules.exec_checks import ExecVerdict
 from zktui.maintenance.state import node_annotations
-from zktui.maintenance.state.journal import JournalError
+from zktui.safety.journal.file import JournalError
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.errors import RunStartError
 
 OPTIONS = replace(REBOOT, hold_timeout=30.0, timeout=30.0, acknowledged=frozenset({"elections"}))
 READ_SECONDS = 0.3

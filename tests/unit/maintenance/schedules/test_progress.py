@@ -14,7 +14,7 @@ from tests.unit.maintenance.schedules.helpers import SCHEDULE_MULTIPLIER
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.maintenance.model.options import NO_HOLD, Options
-from zktui.maintenance.model.run import RunStatus
+from zktui.safety.lease.run_header import RunStatus
 
 YES = Options(ignore_daemonsets=True, hold=NO_HOLD, acknowledged=frozenset({"elections", "no-landing"}))
 TIMEOUT = 60.0

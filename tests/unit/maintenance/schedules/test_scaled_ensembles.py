@@ -9,8 +9,8 @@ from tests.unit.maintenance.schedules.mixes import make_schedule
 from tests.unit.maintenance.schedules.runner import Schedule
 from zktui.core.zookeeper import quorum, quorum_verifier
 from zktui.core.zookeeper.types import EnsembleConfig, Member, VoterView
-from zktui.maintenance.gates import evaluate, quorum_rule, splits
-from zktui.maintenance.model.run import RunStatus
+from zktui.safety.gates import evaluate, quorum_rule, splits
+from zktui.safety.lease.run_header import RunStatus
 
 MIXES = ("calm", "lossy", "stormy", "worst")
 

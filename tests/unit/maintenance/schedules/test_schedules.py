@@ -26,22 +26,18 @@ from tests.unit.maintenance.schedules.helpers import SCHEDULE_MULTIPLIER, make_s
 from tests.unit.maintenance.schedules.mixes import BUSY, DIRECTED, make_schedule
 from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule
 from zktui.core.zookeeper import types
-from zktui.maintenance.engine import (
-    commands,
-    cordon_owner,
-    lease_renewal,
-    members_first,
-    node_steps,
-    observe,
-    outcome,
-    state_machine,
-)
-from zktui.maintenance.gates import evaluate, restart_checks
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import RunStatus
-from zktui.maintenance.snapshot import cluster_snapshot
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.engine import node_steps, state_machine
+from zktui.maintenance.engine.drain import members_first
+from zktui.maintenance.engine.ensembles import observe
+from zktui.maintenance.engine.lifecycle import lease_renewal, outcome
+from zktui.maintenance.engine.nodes import cordon_owner
+from zktui.maintenance.engine.requests import commands
 from zktui.maintenance.state import node_annotations, run_state
+from zktui.safety.gates import evaluate, restart_checks
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.snapshot import cluster_snapshot
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 
 SEED = os.environ.get("SEED", "")
 FIXED_SEEDS = range(20)

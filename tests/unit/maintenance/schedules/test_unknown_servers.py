@@ -7,8 +7,8 @@ import pytest
 from tests.unit.maintenance.schedules.helpers import SCHEDULE_MULTIPLIER, make_stub
 from tests.unit.maintenance.schedules.mixes import MIXES
 from tests.unit.maintenance.schedules.runner import Schedule
-from zktui.maintenance.engine import unknown_servers
-from zktui.maintenance.snapshot import drain_filters
+from zktui.maintenance.engine.drain import unknown_servers
+from zktui.maintenance.rules import drain_filters
 
 SCHEDULE_COUNT = round(60 * SCHEDULE_MULTIPLIER)
 

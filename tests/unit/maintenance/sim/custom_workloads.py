@@ -11,8 +11,8 @@ from zktui.core.interfaces import EvictionReceipt, Reply, Success
 from zktui.core.kube.labels import Labels
 from zktui.core.kube.objects import Container, OwnerReference, Pod, PodKey, PodSpec
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
-from zktui.maintenance.model.unknown_servers import format_unknown_server_code
 from zktui.maintenance.service import MaintenanceService
+from zktui.safety.model.unknown_servers import format_unknown_server_code
 
 WORKLOAD_NAMESPACE = "podset"
 POD_SPEC = PodSpec(containers=(Container("main", "acme/kafka:3", ("start-zookeeper",)),))

@@ -48,7 +48,7 @@ from zktui.core.zookeeper.types import (
     ServerMode,
 )
 from zktui.maintenance.service import MaintenanceService
-from zktui.maintenance.snapshot.capacity import NODE_BATCH_SIZE
+from zktui.safety.snapshot.capacity import NODE_BATCH_SIZE
 
 MAX_LOOP_ITERATIONS = 60
 """A task that never waits must not stop the clock."""

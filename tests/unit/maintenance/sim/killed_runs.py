@@ -13,14 +13,15 @@ from tests.unit.maintenance.sim.cluster import NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.snapshots import read_snapshot
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.state_machine import create_state
-from zktui.maintenance.model.object_names import STATE_ANNOTATION
-from zktui.maintenance.model.run import JournalEvent, NodeStep, PodStep
+from zktui.maintenance.model.run import NodeStep, PodStep
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
-from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import Change, CordonNode, EvictPod, Input, StartInput
 from zktui.maintenance.state.journal import EvictionStatus, get_eviction_status, has_holder
 from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
+from zktui.safety.journal.event import JournalEvent
+from zktui.safety.model.object_names import STATE_ANNOTATION
+from zktui.safety.snapshot.scope import SnapshotScope
 
 
 def get_unknown_status(uid: str) -> EvictionStatus:

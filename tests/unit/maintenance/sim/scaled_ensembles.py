@@ -12,7 +12,7 @@ from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import SimPod, SimWorld
 from zktui.core.zookeeper.quorum import majority_size
 from zktui.core.zookeeper.types import parse_ordinal
-from zktui.maintenance.model.plan import GateName
+from zktui.safety.model.gate import GateName
 
 SCALED_PROBABILITY = 0.3
 """The probability that an ensemble that is large enough was scaled up."""

@@ -14,10 +14,10 @@ from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod, PodSpec
 from zktui.core.zookeeper.types import EnsembleKey, MemberReport, ServerMode
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey, to_observation
-from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
-from zktui.maintenance.snapshot.paths import list_due_in_scope
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey, to_observation
+from zktui.safety.snapshot.member_queries import POLL_TIMEOUT
+from zktui.safety.snapshot.paths import list_due_in_scope
+from zktui.safety.snapshot.scope import SnapshotScope
 
 
 @dataclass(frozen=True)

@@ -7,10 +7,12 @@ from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import PodKey, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.plan import GateName, Plan
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.plan import Plan
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.run_state import DrainState, MachineState, StartState, UserRequests
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.gate import GateName
 
 ENSEMBLE = Ensemble(StatefulSet("default", "zk", "sts", selector=Selector.from_labels({"app": "zk"})), "zk")
 NON_DEFAULT_OPTIONS = Options(

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.report.archive import salvage_events
 from zktui.maintenance.report.model import build_report
-from zktui.maintenance.state.journal import FileJournal, JournalError, has_live_writer, read_journal
-from zktui.maintenance.state.migrate import JOURNAL_VERSION
+from zktui.maintenance.state.journal import read_journal
+from zktui.safety.journal.event import JournalEvent, JournalKind
+from zktui.safety.journal.file import JOURNAL_VERSION, FileJournal, JournalError, has_live_writer
 
 
 def test_lines_are_synced_before_append_returns(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -14,12 +14,12 @@ from tests.unit.maintenance.sim.cluster import NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.fakes import FakeKubeClient, VirtualClock, make_harness
 from zktui.core.interfaces import NoResponse, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
-from zktui.maintenance.gates.remediations import build_out_of_service_action
-from zktui.maintenance.model.errors import LeaseDeniedError, LeaseHeldError, RunStartError
-from zktui.maintenance.model.object_names import LEASE_NAME, PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION
-from zktui.maintenance.model.plan import POWERED_OFF_CONFIRMATION
-from zktui.maintenance.state.lease import OperationKind, describe_holder, format_holder
-from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
+from zktui.safety.gates.repairs import build_out_of_service_action
+from zktui.safety.lease.holder import OperationKind, describe_holder, format_holder
+from zktui.safety.lease.lock import LeaseLock, lease_conflict_reason
+from zktui.safety.model.errors import LeaseDeniedError, LeaseHeldError, RunStartError
+from zktui.safety.model.finding import POWERED_OFF_CONFIRMATION
+from zktui.safety.model.object_names import LEASE_NAME, PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION
 
 ANN_HOLDER = format_holder("ann@laptop/1", OperationKind.ROLLOUT, "20260101-1")
 BOB_HOLDER = format_holder("bob@desk/7", OperationKind.DRILL, "20260101-2")

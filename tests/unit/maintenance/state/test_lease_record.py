@@ -11,18 +11,12 @@ from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, r
 from tests.unit.maintenance.state.samples import ENSEMBLE, NON_DEFAULT_OPTIONS, corrupt_value, make_state
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.options import ExecCommand, Hold, HoldKind, NodeCheck, Options, Until
-from zktui.maintenance.model.plan import DrainAction, GateName, NodePlan, Plan, PodDrainVerdict
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep, Run, RunStatus
-from zktui.maintenance.state.lease_record import (
-    MAX_RECORD_BYTES,
-    LeaseRecordError,
-    NewerRecordError,
-    decode_record,
-    encode_record,
-    find_plan_size_error,
-)
-from zktui.maintenance.state.migrate import RECORD_VERSION
+from zktui.maintenance.model.plan import DrainAction, NodePlan, Plan, PodDrainVerdict
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep, Run
+from zktui.maintenance.state.lease_record import MAX_RECORD_BYTES, decode_record, encode_record, find_plan_size_error
 from zktui.maintenance.state.run_state import MachineState
+from zktui.safety.lease.run_header import RECORD_VERSION, LeaseRecordError, NewerRecordError, RunStatus
+from zktui.safety.model.gate import GateName
 
 
 def test_record_round_trips() -> None:

@@ -18,14 +18,9 @@ from tests.unit.maintenance.engine.scenarios import (
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, read_snapshot
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.kube.objects import Node, Taint
-from zktui.maintenance.gates.remediations import (
-    OUT_OF_SERVICE_TAINT,
-    build_out_of_service_action,
-    plan_remediation,
-)
 from zktui.maintenance.model.options import Hold, HoldKind
-from zktui.maintenance.model.run import CommandKind, NodeStep, RunStatus
-from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.model.run import CommandKind, NodeStep
+from zktui.maintenance.rules.remediations import OUT_OF_SERVICE_TAINT, plan_remediation
 from zktui.maintenance.state.out_of_service import (
     OUT_OF_SERVICE_ANNOTATION,
     build_in_service_action,
@@ -35,6 +30,9 @@ from zktui.maintenance.state.out_of_service import (
     find_in_service_action,
     list_out_of_service,
 )
+from zktui.safety.gates.repairs import build_out_of_service_action
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.snapshot.scope import SnapshotScope
 
 FOREIGN_TAINT = Taint("team", "NoSchedule", "blue")
 CONFIRMATION = "powered off"

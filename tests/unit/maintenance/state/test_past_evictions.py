@@ -5,7 +5,8 @@ from pathlib import Path
 
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.run import NodeStep, PodRun, Run, RunStatus
+from zktui.maintenance.model.run import NodeStep, PodRun, Run
+from zktui.safety.lease.run_header import RunStatus
 from zktui.tui.maintenance.panels.summary import build_rows
 
 OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 5.0))

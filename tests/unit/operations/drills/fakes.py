@@ -18,9 +18,9 @@ from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND
 from zktui.core.zookeeper.types import Ensemble, Zxid
 from zktui.core.zookeeper.write_check import SyncedZnode, WriteCheckResult
-from zktui.maintenance.model.run import JournalEvent
 from zktui.operations.drills.model import DrillClients
 from zktui.operations.drills.service import DrillService
+from zktui.safety.journal.event import JournalEvent
 
 PS_OUTPUT = (
     "UID          PID    PPID  C STIME TTY          TIME CMD\n"

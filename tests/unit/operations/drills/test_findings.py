@@ -3,9 +3,9 @@
 from tests.tables import for_each
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.kube.objects import PodSpec
-from zktui.maintenance.engine.monitor import create_monitor
-from zktui.maintenance.snapshot.dependencies import Restart
 from zktui.operations.drills.findings import check_latest_poll
+from zktui.safety.monitor.member_monitor import create_monitor
+from zktui.safety.snapshot.dependencies import Restart
 
 
 @for_each(

@@ -14,14 +14,14 @@ from zktui.core.discovery.merge_groups import combine_ensembles
 from zktui.core.interfaces import ExecResult, Rejection, Success
 from zktui.core.kube.objects import Lease, OwnerReference, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
-from zktui.maintenance.model.object_names import LEASE_NAME, RUN_ANNOTATION
-from zktui.maintenance.model.plan import Gate, GateName, GateStatus
-from zktui.maintenance.model.run import JournalKind
-from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
-from zktui.maintenance.state.journal import FileJournal, JournalError
 from zktui.operations.drills.model import ProcessReview
 from zktui.operations.drills.restart_watch import POLL_INTERVAL
+from zktui.safety.journal.event import JournalKind
+from zktui.safety.journal.file import FileJournal, JournalError
+from zktui.safety.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
+from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.model.object_names import LEASE_NAME, RUN_ANNOTATION
+from zktui.safety.snapshot.member_queries import POLL_TIMEOUT
 
 
 def describe_restart(harness: DrillHarness) -> str:

@@ -12,9 +12,10 @@ from tests.unit.core.builders import make_storage
 from tests.unit.operations.drills.fakes import DrillHarness, run_process_drill
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import DataDirs, Ensemble, MemberReport, ServerMode
-from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.plan import Finding, FindingLevel, GateName
-from zktui.maintenance.snapshot import restart_facts
+from zktui.safety.model.errors import RunStartError, UnacknowledgedFindingError
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.gate import GateName
+from zktui.safety.snapshot import restart_facts
 
 
 def simulate_standalone(harness: DrillHarness, name: str, condition: Callable[[Pod], bool] = lambda _: True) -> None:

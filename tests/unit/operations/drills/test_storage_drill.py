@@ -14,8 +14,6 @@ from tests.unit.operations.drills.fakes import CLUSTER_CONTEXT, ORIGINAL_UID, Dr
 from tests.unit.operations.drills.storage_runs import interrupt_drill, review_drill, run_drill
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
-from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
-from zktui.maintenance.model.object_names import LEASE_NAME
 from zktui.operations.drills.storage_recovery import (
     FINISHED_FILE,
     INSTRUCTIONS_FILE,
@@ -24,6 +22,8 @@ from zktui.operations.drills.storage_recovery import (
     list_unfinished_drills,
     to_manifest,
 )
+from zktui.safety.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
+from zktui.safety.model.object_names import LEASE_NAME
 
 
 def get_drill_dir(harness: DrillHarness) -> Path:

@@ -7,10 +7,10 @@ import pytest
 from tests.unit.operations.restart.harness import RestartHarness, list_stop_codes
 from zktui.core.kube.objects import Taint
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.errors import ReadOnlyError, RunStartError
-from zktui.maintenance.model.plan import GateName
 from zktui.operations.restart.model import RestartStatus
 from zktui.operations.summary import ObstacleCode
+from zktui.safety.model.errors import ReadOnlyError, RunStartError
+from zktui.safety.model.gate import GateName
 
 
 def list_closed_gates(review):

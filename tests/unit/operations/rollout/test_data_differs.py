@@ -5,11 +5,11 @@ import pytest
 from tests.unit.operations.rollout.helpers import UNDO_PATCH, plan_update, run_restart, run_rollout
 from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator
 from zktui.core.kube.held_partition import HELD_ANNOTATION
-from zktui.maintenance.model.errors import UnacknowledgedFindingError
-from zktui.maintenance.model.plan import FindingLevel
 from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.operations.summary import ProgressKind
+from zktui.safety.model.errors import UnacknowledgedFindingError
+from zktui.safety.model.finding import FindingLevel
 
 
 def make_simulator(strategy="RollingUpdate", **fields):

@@ -9,12 +9,12 @@ from tests.unit.operations.rollout.helpers import FakeApplyClient, get_obstacle_
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import VolumeClaim
-from zktui.maintenance.model.errors import UnacknowledgedFindingError
 from zktui.operations.rollout.leftover_claims import check_leftover_claims
 from zktui.operations.rollout.manifest import DeploySpec, render_manifest
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.summary import ObstacleCode
+from zktui.safety.model.errors import UnacknowledgedFindingError
 
 SPEC = DeploySpec("default")
 

@@ -5,11 +5,11 @@ from msgspec.structs import replace
 
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.kube.objects import Container, PodSpec
-from zktui.maintenance.gates.unready_address import UNREADY_ADDRESS_CODE
-from zktui.maintenance.model.plan import FindingLevel
-from zktui.maintenance.snapshot.liveness import CHANGED_PROBE_NOTE, LOSES_REPLY_CODE, NEEDS_QUORUM_CODE
 from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.snapshot import read_snapshot
+from zktui.safety.gates.unready_address import UNREADY_ADDRESS_CODE
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.snapshot.liveness import CHANGED_PROBE_NOTE, LOSES_REPLY_CODE, NEEDS_QUORUM_CODE
 
 ECHO = ("sh", "-c", "echo ruok | nc localhost 2181")
 PRINTF = ("sh", "-c", "printf ruok | nc localhost 2181")

@@ -12,7 +12,6 @@ from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.types import MemberReport, ServerMode
-from zktui.maintenance.model.plan import GateName
 from zktui.operations.rollout.member_order import plan_order
 from zktui.operations.rollout.partition import build_hold_patch, build_release_patch
 from zktui.operations.rollout.preconditions import find_obstacles
@@ -20,6 +19,7 @@ from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.rolling_update import RollingUpdate
 from zktui.operations.rollout.snapshot import READ_ATTEMPTS, read_snapshot, read_stable_snapshot
 from zktui.operations.summary import ProgressKind
+from zktui.safety.model.gate import GateName
 
 
 async def test_partition_releases_members_one_by_one_from_highest_ordinal() -> None:

@@ -14,7 +14,6 @@ from tests.unit.operations.rollout.helpers import (
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.interfaces import Rejection
 from zktui.core.kube.held_partition import HELD_ANNOTATION
-from zktui.maintenance.model.errors import ConfirmationMissingError, LeaseDeniedError, ReadOnlyError, RunStartError
 from zktui.operations.rollout.apply import to_json
 from zktui.operations.rollout.deploy import find_size_conflict
 from zktui.operations.rollout.deploy_documents import build_deploy_preview
@@ -23,6 +22,7 @@ from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.result import RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
 from zktui.operations.summary import ObstacleCode, ProgressEvent
+from zktui.safety.model.errors import ConfirmationMissingError, LeaseDeniedError, ReadOnlyError, RunStartError
 
 
 async def test_restart_is_planned_without_changes_and_then_executed() -> None:

@@ -22,9 +22,6 @@ from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import MemberStorage
-from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
-from zktui.maintenance.model.plan import Finding, FindingLevel, GateName
-from zktui.maintenance.snapshot import restart_facts
 from zktui.operations.rollout.documents import build_rollout_result, build_update_preview
 from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.member_order import describe_quorum
@@ -35,6 +32,10 @@ from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
 from zktui.operations.summary import ObstacleCode, ProgressKind
+from zktui.safety.model.errors import RunStartError, UnacknowledgedFindingError
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.gate import GateName
+from zktui.safety.snapshot import restart_facts
 
 pytestmark = pytest.mark.slow
 

@@ -16,13 +16,13 @@ from tests.unit.operations.rollout.helpers import (
 from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator
 from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.objects import Container, PodSpec
-from zktui.maintenance.model.errors import RunStartError
 from zktui.operations.rollout.documents import build_rollout_result
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.operations.summary import ObstacleCode
+from zktui.safety.model.errors import RunStartError
 
 ALL_WAIVERS = Waivers(spare=0, acknowledged=frozenset({"split-possible", "two-leaders", "voter-list-assumed"}))
 

@@ -20,10 +20,10 @@ from zktui.core.logs.log_buffer import LogLine
 from zktui.core.zookeeper.types import Member, MemberReport, ServerMode
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.options import Hold, HoldKind, Options
-from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.service import MaintenanceService
 from zktui.readers.failures import lookups
 from zktui.readers.failures.lookups import LookupMonitor, LookupReader
+from zktui.safety.lease.run_header import RunStatus
 
 ENSEMBLE = make_ensemble()
 PENDING_POD = make_pod("zk-1", phase="Pending")

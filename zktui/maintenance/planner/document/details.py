@@ -4,18 +4,12 @@ from collections.abc import Iterator, Sequence
 
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.client_impact import PROBE_LIMITS
-from zktui.maintenance.model.plan import (
-    DrainAction,
-    FindingLevel,
-    GateStatus,
-    NodePlan,
-    Plan,
-    PlannedMember,
-    PlanStep,
-    PlanStepKind,
-)
+from zktui.maintenance.model.plan import DrainAction, NodePlan, Plan, PlanStep, PlanStepKind
 from zktui.maintenance.planner.document.findings import PlanFinding
+from zktui.safety.model.client_impact import PROBE_LIMITS
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.model.gate import GateStatus
+from zktui.safety.model.placement import PlannedMember
 from zktui.util.document import (
     BULLET,
     FAILED,

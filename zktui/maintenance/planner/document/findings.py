@@ -5,8 +5,9 @@ from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
-from zktui.maintenance.model.plan import Action, ActionKind, Finding, FindingLevel, Plan
-from zktui.maintenance.model.unknown_servers import get_confirmation
+from zktui.maintenance.model.plan import Plan
+from zktui.safety.model.finding import Action, ActionKind, Finding, FindingLevel
+from zktui.safety.model.unknown_servers import get_confirmation
 from zktui.util.document import BULLET, FAILED, PASSED, WARNING, Block, Command, Hint, Paragraph, Styled, TextStyle
 from zktui.util.text import format_count, summarize_names, to_sentence
 

@@ -4,8 +4,10 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.model.plan import DrainAction, FindingLevel, NodePlan, PendingUntil, Plan, PlannedMember
+from zktui.maintenance.model.plan import DrainAction, NodePlan, Plan
 from zktui.maintenance.planner.document.details import UNKNOWN_CELL, format_missing_budget
+from zktui.safety.model.finding import FindingLevel
+from zktui.safety.model.placement import PendingUntil, PlannedMember
 from zktui.util.document import Styled, Table, TableColumn, Text, TextStyle, to_raw_text
 
 MAX_EMPTY_ROWS = 6

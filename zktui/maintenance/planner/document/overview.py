@@ -4,14 +4,15 @@ from collections.abc import Iterator
 
 from zktui.core.advice import command_hints
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import FindingLevel, Plan, RemedyKind
-from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
+from zktui.maintenance.model.plan import Plan
 from zktui.maintenance.planner.document.details import build_details
 from zktui.maintenance.planner.document.findings import build_finding_blocks, get_remedy, list_findings
 from zktui.maintenance.planner.document.order_table import build_order_table
 from zktui.maintenance.planner.document.procedure import build_brief_procedure, describe_procedure
 from zktui.maintenance.planner.document.verdict import build_verdict, describe_cost
 from zktui.maintenance.state.journal_metadata import format_option_flags, options_to_json
+from zktui.safety.model.finding import FindingLevel, RemedyKind
+from zktui.safety.review.clients import SESSION_TIMEOUT_CODE
 from zktui.util.document import (
     BULLET,
     Block,

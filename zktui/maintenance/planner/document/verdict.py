@@ -4,8 +4,9 @@ import enum
 
 from msgspec import Struct
 
-from zktui.maintenance.model.plan import CONTROL_PLANE_WAIT_CODE, FindingLevel, Plan
+from zktui.maintenance.model.plan import CONTROL_PLANE_WAIT_CODE, Plan
 from zktui.maintenance.planner.document.findings import group_findings, list_findings
+from zktui.safety.model.finding import FindingLevel
 from zktui.util.document import TextStyle
 from zktui.util.text import format_count
 

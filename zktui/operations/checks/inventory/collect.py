@@ -55,9 +55,6 @@ from zktui.core.zookeeper.types import (
     parse_ordinal,
 )
 from zktui.core.zookeeper.write_check import WriteCheckResult
-from zktui.maintenance.snapshot.cluster_snapshot import gather_by_key
-from zktui.maintenance.snapshot.restart_facts import check_containers, list_inspectable, read_data_size
-from zktui.maintenance.snapshot.server_files import read_server_files
 from zktui.operations.checks.inventory.admin_ports import apply_admin_ports
 from zktui.operations.checks.inventory.containers import ContainerInspector
 from zktui.operations.checks.inventory.log_discovery import lacks_log_config, read_log_tails
@@ -72,6 +69,9 @@ from zktui.operations.checks.inventory.model import (
 from zktui.readers.access.certificates import read_certificates
 from zktui.readers.failures.lookups import LookupReader
 from zktui.readers.health.measure import measure_health
+from zktui.safety.snapshot.cluster_snapshot import gather_by_key
+from zktui.safety.snapshot.restart_facts import check_containers, list_inspectable, read_data_size
+from zktui.safety.snapshot.server_files import read_server_files
 from zktui.util.structs import replace
 
 CONTROLLER_RESOURCES = {

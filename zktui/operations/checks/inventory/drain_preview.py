@@ -8,9 +8,9 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import GateName, GateStatus, Plan
-from zktui.maintenance.snapshot.restart_facts import RestartFacts
+from zktui.maintenance.service import Options, Plan
+from zktui.safety.model.gate import GateName, GateStatus
+from zktui.safety.snapshot.restart_facts import RestartFacts
 from zktui.util.natsort import natural_sort_key
 
 DRAIN_OPTIONS = Options(ignore_daemonsets=True)

@@ -12,10 +12,10 @@ from zktui.core.kube.unstructured import Unstructured, get_objects, get_text
 from zktui.core.zookeeper.peer_paths import PathResults
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, MemberReport, MemberStorage
 from zktui.core.zookeeper.write_check import WriteCheckResult
-from zktui.maintenance.model.plan import Finding
-from zktui.maintenance.snapshot.server_files import ServerFiles
 from zktui.operations.checks.inventory.drain_preview import DrainPreview
 from zktui.operations.checks.inventory.member_paths import MemberPaths
+from zktui.safety.model.finding import Finding
+from zktui.safety.snapshot.server_files import ServerFiles
 
 STANDALONE_SOURCE = "standalone"
 """The `source` of the configuration that is synthesized for a standalone server."""

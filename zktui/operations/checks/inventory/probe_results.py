@@ -6,8 +6,8 @@ from msgspec import Struct
 
 from zktui.core.kube.events import ObservedEvent, decode_event, select_own_events
 from zktui.core.kube.objects import Pod
-from zktui.maintenance.snapshot.dependencies import EVENT_MAX_AGE
 from zktui.operations.checks.inventory.model import Inventory
+from zktui.safety.snapshot.dependencies import EVENT_MAX_AGE
 from zktui.util.text import format_age
 
 MAX_OUTPUT_LENGTH = 200

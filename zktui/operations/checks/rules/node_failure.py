@@ -17,9 +17,6 @@ from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, AffinityTerm, Pod, Spread
 from zktui.core.kube.unstructured import get_nested, get_objects
 from zktui.core.zookeeper.quorum_verifier import compute_margin, majority_size
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, ServerMode, VoterView
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
-from zktui.maintenance.snapshot.placement import find_unfit_nodes
-from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult
 from zktui.operations.checks.rules.fixes import (
@@ -29,6 +26,9 @@ from zktui.operations.checks.rules.fixes import (
     list_group_pods,
 )
 from zktui.operations.checks.rules.missing_voters import MissingVoters, find_missing_voters
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.safety.snapshot.scheduling.placement import find_unfit_nodes
+from zktui.safety.snapshot.scheduling.scheduling_state import build_scheduling_state
 from zktui.util.structs import replace
 from zktui.util.text import join_names, summarize_names
 

@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 from zktui.core.advice.command_hints import format_kubectl
-from zktui.maintenance.state.out_of_service import OUT_OF_SERVICE_TAINT, is_out_of_service
 from zktui.operations.checks.inventory.model import Inventory
+from zktui.safety.gates.repairs import OUT_OF_SERVICE_TAINT, is_out_of_service
 from zktui.util.text import join_names
 
 _TAINT_ARGUMENT = f"{OUT_OF_SERVICE_TAINT.key}={OUT_OF_SERVICE_TAINT.value}:{OUT_OF_SERVICE_TAINT.effect}"

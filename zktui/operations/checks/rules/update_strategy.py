@@ -11,7 +11,6 @@ from zktui.core.kube.manager_profiles import Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured, get_bool, get_int, get_text
 from zktui.core.zookeeper.types import Ensemble, ServerMode, parse_ordinal
-from zktui.maintenance.gates.rollout_in_progress import format_continue_command
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult
 from zktui.operations.checks.rules.fixes import (
@@ -23,6 +22,7 @@ from zktui.operations.checks.rules.fixes import (
     list_groups_by_kind,
     list_patchable_groups,
 )
+from zktui.safety.gates.rollout_in_progress import format_continue_command
 
 ROLLING_KINDS = ("StatefulSet", "Deployment")
 

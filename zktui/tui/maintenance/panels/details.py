@@ -4,7 +4,8 @@ from collections.abc import Iterator
 
 from textual.content import Content
 
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep
+from zktui.safety.lease.run_header import RunStatus
 from zktui.tui.maintenance.panels import gates, node_health, summary, work
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
 from zktui.tui.maintenance.panels.node_state import NodeState

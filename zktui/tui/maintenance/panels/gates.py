@@ -3,8 +3,10 @@
 from collections.abc import Iterator, Sequence
 
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
-from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateStatus
-from zktui.maintenance.model.run import PodRun, PodStep, RunStatus
+from zktui.maintenance.model.run import PodRun, PodStep
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.finding import Action, ActionKind
+from zktui.safety.model.gate import Gate, GateStatus
 from zktui.tui.maintenance.panels.offers import ACTION_KEYS, REMEDIATE_KEY
 from zktui.tui.maintenance.panels.run_view import RunView
 from zktui.tui.maintenance.panels.safety import find_gated_pod

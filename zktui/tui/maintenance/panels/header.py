@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from itertools import chain
 
 from zktui.core.interfaces import ProbeSummary
-from zktui.maintenance.model.client_sessions import SessionCount, format_expired
+from zktui.safety.model.client_sessions import SessionCount, format_expired
 from zktui.tui.maintenance.panels.ensemble_state import Chip, ChipState, EnsembleState
 from zktui.tui.maintenance.panels.run_view import RunView, rank_ensemble
 from zktui.tui.maintenance.panels.safety import Severity, count_done_nodes

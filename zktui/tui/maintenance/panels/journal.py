@@ -2,8 +2,8 @@
 
 from collections.abc import Sequence
 
-from zktui.maintenance.model.run import JournalEvent, JournalKind
 from zktui.maintenance.model.styles import get_event_style
+from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.document import STYLE_TONES

@@ -12,7 +12,7 @@ from msgspec import Struct
 from zktui.core.zookeeper.quorum import is_conclusive
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.maintenance.model.run import PodRun, PodStep, Run
-from zktui.maintenance.snapshot.recreation import find_successors
+from zktui.safety.snapshot.recreation import find_successors
 from zktui.util.structs import replace
 
 

@@ -8,8 +8,10 @@ from msgspec import Struct
 from zktui.maintenance.model.node_checks import CheckStatus, CheckWait
 from zktui.maintenance.model.node_work import WaitKind, WorkOutcome
 from zktui.maintenance.model.options import CheckPhase, HoldKind, NodeCheck, Options, Until
-from zktui.maintenance.model.plan import DrainAction, NodePlan, PendingUntil
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep, Run, RunStatus
+from zktui.maintenance.model.plan import DrainAction, NodePlan
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodStep, Run
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.placement import PendingUntil
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
 from zktui.tui.maintenance.panels.safety import is_unverified
 

@@ -3,8 +3,10 @@
 from msgspec import Struct
 
 from zktui.maintenance.model.node_work import WaitKind, WorkChoice
-from zktui.maintenance.model.plan import Action, ActionKind, Gate, GateStatus
-from zktui.maintenance.model.run import NodeStep, PodStep, Run, RunStatus
+from zktui.maintenance.model.run import NodeStep, PodStep, Run
+from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.model.finding import Action, ActionKind
+from zktui.safety.model.gate import Gate, GateStatus
 from zktui.tui.maintenance.panels.safety import find_gated_pod
 
 ACTION_KEYS = {ActionKind.UNCORDON: "u", ActionKind.OVERRIDE: "o", ActionKind.ABORT: "a"}

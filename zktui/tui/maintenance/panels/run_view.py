@@ -11,8 +11,10 @@ from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.maintenance.model.node_work import ExecOutput
-from zktui.maintenance.model.run import BudgetSample, JournalEvent, JournalKind, NodeStep, Run, RunStatus
+from zktui.maintenance.model.run import BudgetSample, NodeStep, Run
 from zktui.maintenance.state.node_annotations import may_have_run_cordon
+from zktui.safety.journal.event import JournalEvent, JournalKind
+from zktui.safety.lease.run_header import RunStatus
 from zktui.tui.maintenance.panels.ensemble_state import (
     EnsembleState,
     build_ensemble_state,

@@ -8,7 +8,8 @@ from msgspec import Struct
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.node_work import NodeWork, WaitKind, WorkOutcome
-from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run
+from zktui.safety.lease.run_header import RunStatus
 from zktui.tui.ensemble.alarm import has_unplanned_loss
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus, list_moves
 from zktui.tui.maintenance.panels.wording import WAIT_MARK, describe_wait, end_sentence

@@ -3,12 +3,12 @@
 from collections.abc import Iterator, Sequence
 
 from zktui.core.advice import command_hints
-from zktui.maintenance.gates.phrases import describe_sync_state
-from zktui.maintenance.model.client_sessions import SessionCount
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.model.run import NodeStep, PodRun, Run
 from zktui.maintenance.state.next_steps import list_next_steps
+from zktui.safety.gates.phrases import describe_sync_state
+from zktui.safety.model.client_sessions import SessionCount
 from zktui.tui.maintenance.panels.gates import build_key_row
 from zktui.tui.maintenance.panels.move_state import Move, MoveStatus
 from zktui.tui.maintenance.panels.node_health import SEPARATOR, format_versions, has_new_versions

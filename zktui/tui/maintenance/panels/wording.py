@@ -1,7 +1,7 @@
 """Formatting that the run screen's panels and dialogs share."""
 
 from zktui.maintenance.model.node_work import NodeWork
-from zktui.maintenance.model.plan import Action
+from zktui.safety.model.finding import Action
 from zktui.util.text import format_duration
 
 WAIT_MARK = "◌"

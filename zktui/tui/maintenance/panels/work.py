@@ -5,7 +5,8 @@ from itertools import accumulate
 from zktui.maintenance.model.node_checks import CheckWait
 from zktui.maintenance.model.node_work import ExecOutput, ExecStatus, NodeWork, WaitKind, WorkChoice, WorkOutcome
 from zktui.maintenance.model.options import Options, Until
-from zktui.maintenance.model.run import NodeRun, RunStatus
+from zktui.maintenance.model.run import NodeRun
+from zktui.safety.lease.run_header import RunStatus
 from zktui.tui.maintenance.panels import node_health
 from zktui.tui.maintenance.panels.gates import build_key_row
 from zktui.tui.maintenance.panels.node_health import build_field

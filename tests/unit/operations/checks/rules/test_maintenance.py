@@ -21,12 +21,14 @@ from tests.unit.operations.checks.builders import list_names, list_numbers, make
 from tests.unit.operations.checks.rules.samples import NODES, make_preview_inventory
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import Finding, FindingLevel, Gate, GateName, GateStatus, Plan, RemedyKind
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.maintenance.model.plan import Plan
 from zktui.operations.checks.inventory.drain_preview import DRAIN_OPTIONS, DrainPreview, preview_drain
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Chapter, Check, CheckResult
 from zktui.operations.checks.rules.maintenance import check_maintenance
+from zktui.safety.model.finding import Finding, FindingLevel, RemedyKind
+from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 
 
 def run_maintenance_checks(

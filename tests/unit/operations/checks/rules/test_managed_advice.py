@@ -11,14 +11,14 @@ from tests.unit.operations.checks.builders import PS_OUTPUT, make_exec_result, w
 from tests.unit.operations.checks.manifest_inventory import make_inventory, make_owner_references
 from tests.unit.operations.checks.topologies import format_host, make_server_lines, make_statefulset_objects
 from zktui.cli.handlers.document import format_document
-from zktui.maintenance.gates.restart_checks import check_restart_facts
-from zktui.maintenance.snapshot.dependencies import Restart
-from zktui.maintenance.snapshot.restart_facts import RestartFacts
 from zktui.operations.checks.document import build_report_document
 from zktui.operations.checks.inventory.drain_preview import DrainPreview
 from zktui.operations.checks.inventory.model import Lookup
 from zktui.operations.checks.model import CheckResult, changes_template
 from zktui.operations.checks.runner import run_checks
+from zktui.safety.gates.restart_checks import check_restart_facts
+from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.snapshot.restart_facts import RestartFacts
 from zktui.tui.checks.rows import format_for_clipboard
 
 PRAVEGA = {"ownerReferences": make_owner_references("ZookeeperCluster", "zoo", "zookeeper.pravega.io/v1beta1")}

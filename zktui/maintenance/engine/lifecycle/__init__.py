@@ -1,0 +1,1 @@
+"""What holds up or ends a whole run: its Leases, its pauses, and its outcome."""

@@ -1,1 +1,0 @@
-"""The preconditions for stopping a member, and the remedies for a closed gate."""

@@ -1,0 +1,1 @@
+"""The types of findings, gates and options, and of what clients experience."""

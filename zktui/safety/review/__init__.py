@@ -1,0 +1,1 @@
+"""The findings about stopping members, before anything is changed."""

@@ -1,0 +1,1 @@
+"""The fresh reads of nodes, pods and members behind each decision."""
