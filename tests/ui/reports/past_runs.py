@@ -13,8 +13,9 @@ from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.outcome import RunOutcome
 from zktui.maintenance.report.archive import STATUS_BROKEN, PastRun
 from zktui.maintenance.report.model import STATUS_UNATTENDED, BudgetPoint, EvictionRecord, NodeTimeline, RunReport
-from zktui.maintenance.report.outages import BELOW_MAJORITY, Election, Outage, QuorumPeriod
 from zktui.safety.journal.event import JournalEvent, JournalKind
+from zktui.safety.monitor.outages import BELOW_MAJORITY, Outage
+from zktui.safety.monitor.quorum_periods import Election, QuorumPeriod
 from zktui.tui.reports.screen import RunsScreen
 from zktui.tui.widgets.table import Grid
 

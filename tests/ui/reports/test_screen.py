@@ -17,9 +17,9 @@ from zktui.maintenance.report.model import (
     STATUS_UNATTENDED,
     RunReport,
 )
-from zktui.maintenance.report.outages import BELOW_MAJORITY, Outage
 from zktui.safety.journal.event import JournalEvent, JsonValue
 from zktui.safety.journal.file import FileJournal
+from zktui.safety.monitor.outages import BELOW_MAJORITY, Outage
 from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.view import LogView
 from zktui.tui.reports import screen as runs_screen

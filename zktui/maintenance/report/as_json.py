@@ -7,11 +7,12 @@ from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.report.blind_spots import BlindSpot, sum_seconds
 from zktui.maintenance.report.model import BudgetPoint, EvictionRecord, NodeTimeline, RunReport
 from zktui.maintenance.report.node_work import NodeEvidence
-from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, Election, Outage, QuorumPeriod
 from zktui.maintenance.state.journal_metadata import parse_context
 from zktui.maintenance.state.lease_format import node_info_to_json
 from zktui.safety.journal.event import JournalEvent, JsonValue
 from zktui.safety.model.client_impact import PROBE_LIMITS
+from zktui.safety.monitor.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, Outage
+from zktui.safety.monitor.quorum_periods import Election, QuorumPeriod
 
 JsonObject = dict[str, JsonValue]
 

@@ -11,20 +11,14 @@ from zktui.maintenance.report.cells import EMPTY_CELL, describe_events, strip_se
 from zktui.maintenance.report.client_section import build_probe_section, build_session_section, iter_session_rows
 from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport
 from zktui.maintenance.report.node_work import describe_evidence
-from zktui.maintenance.report.outages import (
-    BELOW_MAJORITY,
-    LEADERLESS,
-    OUTAGE_LABELS,
-    QUORUM_UNKNOWN,
-    describe_outages,
-    describe_planned_elections,
-)
+from zktui.maintenance.report.outage_text import OUTAGE_LABELS, describe_outages, describe_planned_elections
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
 from zktui.maintenance.report.quorum_section import build_quorum_section
 from zktui.maintenance.state.inferred_outcome import NO_END_MESSAGE
 from zktui.maintenance.state.journal_metadata import format_given_flags, parse_context, to_connection_flags
 from zktui.maintenance.state.next_steps import list_next_steps
 from zktui.safety.lease.holder import parse_holder
+from zktui.safety.monitor.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN
 from zktui.util.document import (
     BULLET,
     WARNING,

@@ -24,22 +24,15 @@ from zktui.maintenance.report.blind_spots import (
     find_unprobed_periods,
     find_unwatched_periods,
 )
+from zktui.maintenance.report.journal_periods import parse_quorum_periods, split_parts
 from zktui.maintenance.report.node_work import NodeEvidence, collect_evidence
-from zktui.maintenance.report.outages import (
-    BELOW_MAJORITY,
-    Election,
-    Outage,
-    QuorumPeriod,
-    find_elections,
-    find_outages,
-    format_bound,
-    parse_quorum_periods,
-    split_parts,
-)
+from zktui.maintenance.report.outage_text import format_bound
 from zktui.maintenance.report.session_counts import collect_session_counts
 from zktui.maintenance.state.inferred_outcome import infer_outcome
 from zktui.safety.journal.event import JournalEvent, JournalKind, JsonValue
 from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.monitor.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, Outage, find_outages
+from zktui.safety.monitor.quorum_periods import Election, QuorumPeriod, find_elections
 from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
 
@@ -211,6 +204,7 @@ def build_report(events: Sequence[JournalEvent]) -> RunReport:
     plan: Mapping[str, JsonValue] = plans[0].data if plans else {}
     parts = tuple(split_parts(events))
     quorums = tuple(parse_quorum_periods(parts))
+    outages = find_outages(quorums, kinds=(BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN))
     summaries = [event.data for event in events if event.kind == JournalKind.TOTALS]
     status, outcome = _find_outcome(all_events)
     probe_summary = _merge_probe_results(summaries)
@@ -237,7 +231,7 @@ def build_report(events: Sequence[JournalEvent]) -> RunReport:
         budget_points=tuple(_parse_budget_point(event) for event in events if event.kind == JournalKind.BUDGET),
         quorums=quorums,
         elections=tuple(find_elections(quorums)),
-        outages=tuple(sorted(find_outages(quorums), key=lambda outage: outage.timestamp)),
+        outages=tuple(sorted(outages, key=lambda outage: outage.timestamp)),
         probe=probe_summary,
         poll_count=sum(int(get_float(data, "readings")) for data in summaries),
         max_poll_interval=max((get_float(data, "widest") for data in summaries), default=0.0),

@@ -6,8 +6,10 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.report.blind_spots import describe_unwatched
 from zktui.maintenance.report.cells import EMPTY_CELL, to_time_cell
 from zktui.maintenance.report.model import RunReport
-from zktui.maintenance.report.outages import OUTAGE_LABELS, QUORUM_UNKNOWN, Election, QuorumPeriod, describe_outages
+from zktui.maintenance.report.outage_text import OUTAGE_LABELS, describe_outages
 from zktui.maintenance.report.repeats import group_repeats
+from zktui.safety.monitor.outages import QUORUM_UNKNOWN
+from zktui.safety.monitor.quorum_periods import Election, QuorumPeriod
 from zktui.util.document import Block, Paragraph, Section, Styled, Table, TableColumn, Text, TextStyle, build_section
 from zktui.util.text import format_count, format_duration
 

@@ -49,6 +49,8 @@ def build_process_result(outcome: ProcessOutcome) -> OperationResult:
     else:
         error = outcome.error or f"{outcome.member} did not rejoin"
         text = f"Drill failed: {to_sentence(error)} {outage}".rstrip()
+    if outcome.unknown_seconds:
+        text += f" Quorum was unknown for {format_duration(outcome.unknown_seconds)}."
 
     times = _list_times(
         ("Member down", outcome.stopped),

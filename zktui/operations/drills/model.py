@@ -88,6 +88,8 @@ class ProcessOutcome(Struct, frozen=True):
     """The leader at the end, or "" if there is none."""
     outage_seconds: float = 0.0
     """How long fewer than a majority were serving, or there was no leader."""
+    unknown_seconds: float = 0.0
+    """How long the state of the quorum was unknown."""
     error: str = ""
     """One sentence on what went wrong, or "" if nothing did."""
 

@@ -20,6 +20,8 @@ from zktui.safety.gates.phrases import describe_sync_state
 from zktui.safety.journal.event import JournalKind
 from zktui.safety.model.errors import RunStartError
 from zktui.safety.monitor.member_monitor import MemberMonitor
+from zktui.safety.monitor.quorum_periods import Poll
+from zktui.safety.monitor.quorum_tally import QuorumTally
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.util.structs import replace, takes_fields_of
 from zktui.util.text import format_duration
@@ -57,7 +59,7 @@ class RestartWatcher:
         self._leader = ""
         self._in_outage = False
         self._started_at = 0.0
-        self._polled_at = 0.0
+        self._tally = QuorumTally()
         self._outcome = ProcessOutcome(pod.name, was_leader=False, journal=Path())
 
     async def read_baseline(self) -> None:
@@ -71,8 +73,9 @@ class RestartWatcher:
 
     def start(self) -> None:
         self._started_at = self._clients.clock.now()
-        self._polled_at = self._started_at
-        leader = self._monitor.snapshot.find_leader(self._ensemble)
+        snapshot = self._monitor.snapshot
+        self._tally.record_baseline(snapshot.evaluate_quorum(self._ensemble, snapshot.at), self._started_at)
+        leader = snapshot.find_leader(self._ensemble)
         self._leader = leader.pod.name if leader is not None else ""
 
     async def wait_for_rejoin(self) -> ProcessOutcome:
@@ -151,9 +154,9 @@ class RestartWatcher:
         quorum = snapshot.evaluate_quorum(self._ensemble, now)
         # An unknown state, as on a slow machine, does not count as an outage.
         self._in_outage = quorum.health is QuorumHealth.NO_QUORUM and not quorum.late
-        if self._in_outage:
-            self._update_outcome(outage_seconds=self._outcome.outage_seconds + now - self._polled_at)
-        self._polled_at = now
+        self._tally.record(quorum, Poll(start=snapshot.at, end=now))
+        loss = self._tally.sum_outages()
+        self._update_outcome(outage_seconds=loss.seconds, unknown_seconds=loss.seconds_unknown)
 
         self._track_leader(snapshot, now)
 

@@ -73,10 +73,6 @@ def _iter_figures(result: RestartResult) -> Iterator[tuple[str, str]]:
     yield "Duration", format_duration(result.seconds)
     yield "Leader", result.leader or "none"
     yield "Elections", str(result.elections)
-    if result.elections and not (result.seconds_without_quorum or result.seconds_unknown):
-        yield "Quorum loss", "only the election, which ended between two polls"
-    else:
-        loss = describe_quorum_loss(result.seconds_without_quorum, result.seconds_unknown, result.elections)
-        yield "Quorum loss", loss
+    yield "Quorum loss", describe_quorum_loss(result.seconds_without_quorum, result.seconds_unknown, result.elections)
     if result.sessions is not None:
         yield "Sessions expired", result.sessions.describe_expired(with_steps=False)

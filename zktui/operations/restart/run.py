@@ -22,6 +22,7 @@ from zktui.safety.lease.lock import LeaseLock
 from zktui.safety.model.client_sessions import ExpiryStep
 from zktui.safety.model.errors import RunStartError
 from zktui.safety.monitor.member_monitor import create_monitor
+from zktui.safety.monitor.quorum_periods import Poll
 from zktui.safety.monitor.quorum_tally import QuorumTally
 from zktui.safety.monitor.session_counter import SessionCounter
 from zktui.util.structs import replace
@@ -93,7 +94,7 @@ class MemberRestart:
         leader = self._monitor.snapshot.find_leader(self._monitor.ensemble)
         self._leader = leader.pod.name if leader is not None else None
         self._tally = QuorumTally()
-        self._tally.record(self._evaluate_quorum(), self._clock.now())
+        self._tally.record_baseline(self._evaluate_quorum(), self._clock.now())
 
     async def _observe_after_eviction(self) -> None:
         now = self._clock.now()
@@ -103,7 +104,7 @@ class MemberRestart:
         self._sessions.update(snapshot, stopped=(self._pod.uid,))
 
         quorum = self._evaluate_quorum()
-        self._tally.record(quorum, now)
+        self._tally.record(quorum, Poll(start=snapshot.at, end=now))
         if quorum.voters > 1 and quorum.leader and quorum.leader != self._leader:
             change = f"Leader changed: {self._leader} →" if self._leader else "Leader elected:"
             self._emit(f"{change} {quorum.leader}")
@@ -149,13 +150,14 @@ class MemberRestart:
         if result.eviction is not EvictionState.EVICTED:
             return result
         successor = self._rejoin.successor
+        loss = self._tally.sum_outages()
         return replace(
             result,
             replacement=successor.pod.name if successor is not None else None,
             seconds=self._clock.now() - self._evicted_at,
             elections=self._tally.elections,
-            seconds_without_quorum=self._tally.seconds[QuorumHealth.NO_QUORUM],
-            seconds_unknown=self._tally.seconds[QuorumHealth.UNKNOWN],
+            seconds_without_quorum=loss.seconds,
+            seconds_unknown=loss.seconds_unknown,
             leader=self._evaluate_quorum().leader or None,
             sessions=self._sessions.count(ExpiryStep.RESTART, self._pod.name),
         )

@@ -8,6 +8,7 @@ from zktui.operations.rollout.member_order import describe_member, describe_quor
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.summary import ProgressKind
 from zktui.safety.model.client_sessions import ExpiryStep, SessionCount, StepExpiries
+from zktui.safety.monitor.quorum_periods import Poll
 from zktui.safety.monitor.quorum_tally import ANNOUNCE_AFTER, QuorumTally
 from zktui.safety.monitor.session_counter import SessionCounter
 
@@ -53,7 +54,7 @@ class RolloutProgress:
         self._report_expiries()
         self._sessions.update(snapshot.cluster_snapshot, self.released)
 
-        self.tally.record(snapshot.quorum, now)
+        self.tally.record(snapshot.quorum, Poll(start=snapshot.at, end=now))
         if not snapshot.failed:
             self.latest_read = snapshot
 

@@ -22,7 +22,6 @@ from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
-from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
 from zktui.operations.rollout.apply import ApplyResult
 from zktui.operations.rollout.member_gates import MemberGates
@@ -524,13 +523,14 @@ class RollingUpdate:
 
         restarted = tuple(pod.name for pod in progress.restarted)
         self._replaced = list(dict.fromkeys(restarted))
+        loss = progress.tally.sum_outages()
         self._takeover = Takeover(
             change=outcome,
             finished=finished,
             restarted=restarted,
             unchecked=progress.list_unchecked(),
-            seconds_without_quorum=progress.tally.seconds[QuorumHealth.NO_QUORUM],
-            seconds_unknown=progress.tally.seconds[QuorumHealth.UNKNOWN],
+            seconds_without_quorum=loss.seconds,
+            seconds_unknown=loss.seconds_unknown,
             quorum=describe_quorum(snapshot),
         )
 

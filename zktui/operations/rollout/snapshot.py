@@ -6,13 +6,12 @@ from msgspec import Struct
 
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
 from zktui.core.kube.objects import StatefulSet
-from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
+from zktui.core.zookeeper.quorum import QuorumStatus
 from zktui.core.zookeeper.standalone import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, parse_ordinal
 from zktui.safety.lease.holder import LeaseObservations
 from zktui.safety.monitor.member_monitor import MemberMonitor, create_monitor
-from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, build_unread_quorum
 from zktui.util.structs import replace
 
 POLL_INTERVAL = 1.0
@@ -139,14 +138,11 @@ async def read_stable_snapshot(ensemble: Ensemble, clients: RolloutClients) -> R
 
 
 def _build_failed_snapshot(cluster_snapshot: ClusterSnapshot, ensemble: Ensemble, error: str) -> RolloutSnapshot:
-    quorum = QuorumStatus(
-        QuorumHealth.UNKNOWN, voters=0, serving=0, problem=QuorumReason(QuorumCause.PODS_UNREAD, error=error)
-    )
     return RolloutSnapshot(
         at=cluster_snapshot.at,
         ensemble=ensemble,
         members=(),
-        quorum=quorum,
+        quorum=build_unread_quorum(error),
         cluster_snapshot=cluster_snapshot,
         error=error,
         failed=True,

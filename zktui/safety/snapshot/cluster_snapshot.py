@@ -27,7 +27,14 @@ from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.data_comparison import DataComparison
 from zktui.core.zookeeper.declared_voters import ConfigMapVoters
 from zktui.core.zookeeper.peer_paths import PathResults
-from zktui.core.zookeeper.quorum import QuorumStatus, assemble_members, evaluate_quorum, find_blocking_leader
+from zktui.core.zookeeper.quorum import (
+    QuorumHealth,
+    QuorumStatus,
+    assemble_members,
+    evaluate_quorum,
+    find_blocking_leader,
+)
+from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.standalone import mark_standalone
 from zktui.core.zookeeper.types import (
     EVIDENCE_MAX_AGE,
@@ -105,6 +112,12 @@ def gather_by_key[K: Hashable, T](reads: Mapping[K, Awaitable[T]]) -> Coroutine[
         return dict(zip(reads.keys(), values, strict=True))
 
     return own_coroutines(gather(), *reads.values())
+
+
+def build_unread_quorum(error: str, voters: int = 0) -> QuorumStatus:
+    """Return the status of an ensemble whose members could not be listed."""
+    problem = QuorumReason(QuorumCause.PODS_UNREAD, error=error)
+    return QuorumStatus(QuorumHealth.UNKNOWN, voters=voters, serving=0, problem=problem)
 
 
 Pods = tuple[Pod, ...]
@@ -253,8 +266,17 @@ class ClusterSnapshot(Struct, frozen=True):
     def list_members(self, ensemble: Ensemble) -> tuple[Member, ...]:
         return assemble_members(self.get_member_pods(ensemble), self.reports, self.get_config(ensemble))
 
-    def evaluate_quorum(self, ensemble: Ensemble, now: float) -> QuorumStatus:
-        return evaluate_quorum(self.list_members(ensemble), self.get_config(ensemble), now)
+    def evaluate_quorum(
+        self, ensemble: Ensemble, now: float, *, last_config: EnsembleConfig | None = None
+    ) -> QuorumStatus:
+        """Return the quorum, which is unknown if the pods were not read. `last_config` replaces an unread config."""
+        config = self.get_config(ensemble) or last_config
+        pods = self.pods.get(ensemble.key, Observation[Pods]())
+        if pods.value is None:
+            return build_unread_quorum(pods.reason, voters=len(config.voters) if config is not None else 0)
+
+        members = assemble_members(self.get_member_pods(ensemble), self.reports, config)
+        return evaluate_quorum(members, config, now)
 
     def build_facts(self, ensemble: Ensemble) -> Facts:
         """Return what the snapshot contributes to the diagnosis of the ensemble."""
@@ -263,7 +285,8 @@ class ClusterSnapshot(Struct, frozen=True):
         pods = self.pods.get(ensemble.key)
         is_listed = pods is not None and pods.value is not None
         nodes = [node.value for node in self.target_nodes.values() if node.value is not None]
-        return replace(facts, nodes=nodes, are_pods_known=is_listed, are_pods_current=is_listed)
+        view = facts.view if is_listed else replace(facts.view, quorum=self.evaluate_quorum(ensemble, self.at))
+        return replace(facts, view=view, nodes=nodes, are_pods_known=is_listed, are_pods_current=is_listed)
 
     def find_blocking_leader(self, ensemble: Ensemble, now: float) -> Member | None:
         """Return the leader if it must be evicted first instead of last, because its voter view blocks the others."""

@@ -14,10 +14,11 @@ from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, PastRun, list_runs
 from zktui.maintenance.report.document import build_report_document, list_report_names
 from zktui.maintenance.report.model import RunReport
-from zktui.maintenance.report.outages import BELOW_MAJORITY, QUORUM_UNKNOWN, SINGLE_POLL_SECONDS, format_bound
+from zktui.maintenance.report.outage_text import SINGLE_POLL_SECONDS, format_bound
 from zktui.maintenance.report.probe_gaps import list_open_gaps
 from zktui.maintenance.state.journal_metadata import parse_context
 from zktui.safety.lease.holder import parse_holder
+from zktui.safety.monitor.outages import BELOW_MAJORITY, QUORUM_UNKNOWN
 from zktui.session import Session
 from zktui.tui.support.app_access import NO_NAMES, get_short_names
 from zktui.tui.support.text import Span

@@ -23,8 +23,8 @@ from zktui.maintenance.report.archive import find_runs, list_runs
 from zktui.maintenance.report.as_json import encode_report, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport, build_report
-from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS
 from zktui.safety.lease.run_header import RunStatus
+from zktui.safety.monitor.outages import BELOW_MAJORITY, LEADERLESS
 
 pytestmark = pytest.mark.slow
 

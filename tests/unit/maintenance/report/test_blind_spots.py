@@ -17,8 +17,9 @@ from zktui.maintenance.report.archive import list_runs
 from zktui.maintenance.report.as_json import encode_report, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
-from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, describe_outages
+from zktui.maintenance.report.outage_text import describe_outages
 from zktui.safety.journal.event import JournalEvent, JsonValue
+from zktui.safety.monitor.outages import BELOW_MAJORITY, LEADERLESS
 
 MEMBER: JsonValue = {"node": "node-3", "namespace": "default", "pod": "zk-2"}
 PLAN_DATA: dict[str, JsonValue] = {"run": "r", "nodes": ["node-3"], "members": [MEMBER], "evictions": 1, "elections": 1}

@@ -21,10 +21,11 @@ from zktui.maintenance.report.archive import PastRun
 from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import RunReport, build_report
-from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, describe_outages
+from zktui.maintenance.report.outage_text import describe_outages
 from zktui.maintenance.state.migrate import upgrade_journal
 from zktui.safety.journal.event import JournalEvent, JsonValue
 from zktui.safety.model.eviction_result import classify_reply
+from zktui.safety.monitor.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN
 from zktui.tui.reports.screen import build_run_row
 
 HEALTHY_EVENT = make_quorum_event(1, 3, "zk-0", (0.0, 0.1), None)

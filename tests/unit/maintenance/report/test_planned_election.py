@@ -12,7 +12,7 @@ from zktui.maintenance.report.archive import PastRun
 from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
-from zktui.maintenance.report.outages import BELOW_MAJORITY
+from zktui.safety.monitor.outages import BELOW_MAJORITY
 from zktui.tui.reports.screen import build_run_row
 
 HELD = replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 30))

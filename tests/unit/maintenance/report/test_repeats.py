@@ -9,7 +9,7 @@ from zktui.maintenance.report.as_json import encode_report
 from zktui.maintenance.report.brief import build_unusual_section
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import build_report
-from zktui.maintenance.report.outages import format_bound
+from zktui.maintenance.report.outage_text import format_bound
 from zktui.safety.journal.event import JournalEvent
 
 

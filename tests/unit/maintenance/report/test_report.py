@@ -14,9 +14,9 @@ from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, list
 from zktui.maintenance.report.as_json import encode_report, to_jsonl
 from zktui.maintenance.report.markdown import escape_markdown, to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, build_report
-from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN
 from zktui.safety.journal.event import JournalEvent
 from zktui.safety.journal.file import FileJournal
+from zktui.safety.monitor.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN
 
 
 def test_outage_bounds_come_from_poll_times() -> None:

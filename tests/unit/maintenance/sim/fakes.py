@@ -143,10 +143,14 @@ class FakeKubeClient:
     """The reads of other workloads."""
     deleted_objects: set[str] = field(default_factory=set[str])
     publishes_unready_addresses: bool = True
+    unavailable_until: float = -math.inf
+    """Until when the API server rejects the requests for lists."""
 
     async def _reply[T](self, get_value: Callable[[], T]) -> Reply[T]:
         at = self.clock.now()
         await self.clock.sleep(self.delay)
+        if at < self.unavailable_until:
+            return Rejection(503, "ServiceUnavailable", "the server is shutting down", at)
         return Success(get_value(), at)
 
     async def get_node(self, name: str) -> Reply[Node]:

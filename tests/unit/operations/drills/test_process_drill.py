@@ -1,5 +1,6 @@
 """Tests for the drill that kills a member's server process."""
 
+import asyncio
 import json
 import math
 from pathlib import Path
@@ -14,6 +15,7 @@ from zktui.core.discovery.merge_groups import combine_ensembles
 from zktui.core.interfaces import ExecResult, Rejection, Success
 from zktui.core.kube.objects import Lease, OwnerReference, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
+from zktui.operations.drills.documents import build_process_result
 from zktui.operations.drills.model import ProcessReview
 from zktui.operations.drills.restart_watch import POLL_INTERVAL
 from zktui.safety.journal.event import JournalKind
@@ -111,6 +113,21 @@ async def test_outage_includes_time_before_first_poll(tmp_path: Path) -> None:
     assert outcome.stopped >= 1.0
     # The outage lasts until the last poll before the one that found a new leader.
     assert outcome.elected - outcome.outage_seconds <= POLL_INTERVAL + POLL_TIMEOUT + 0.1
+
+
+async def test_outage_of_the_api_server_is_no_quorum_loss(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    member = harness.follower
+    review = await review_drill(harness, member)
+    drill = asyncio.ensure_future(harness.drills.run_process_drill(review, member, harness.events.append))
+    await harness.clock.advance_until(lambda: JournalKind.STOPPED in harness.event_kinds)
+    harness.cluster.unavailable_until = harness.clock.now() + 25
+    outcome = await harness.wait_for(drill)
+
+    assert outcome.succeeded
+    assert outcome.outage_seconds == 0
+    assert outcome.unknown_seconds == pytest.approx(25, abs=1)
+    assert build_process_result(outcome).text.endswith("Quorum was unknown for 25s.")
 
 
 async def test_kill_is_journaled_before_it_is_sent(tmp_path: Path) -> None:

@@ -32,7 +32,7 @@ async def test_leader_that_stays_is_not_announced_when_a_member_that_is_down_res
     result = await harness.restart(follower.name)
 
     assert result.status is RestartStatus.DONE
-    assert result.elections == 0
+    assert (result.elections, result.seconds_without_quorum, result.seconds_unknown) == (0, 0, 0)
     assert not [event for event in harness.events if event.text.startswith("Leader")]
 
 
@@ -48,8 +48,21 @@ async def test_restart_of_the_leader_reports_its_cost(tmp_path):
     assert harness.evicted == [old_leader]
     assert result.leader == harness.leader.name != old_leader
     assert result.elections == harness.world.elections == 1
-    assert result.seconds_without_quorum + result.seconds_unknown > 0
+    assert result.seconds_without_quorum > 0
     assert result.sessions.expired == 4
+
+
+async def test_outage_of_the_api_server_is_no_quorum_loss(tmp_path):
+    harness = RestartHarness(tmp_path)
+    follower, _ = harness.followers
+    task = harness.start(await harness.review(follower.name))
+    await harness.clock.advance_until(lambda: bool(harness.evicted))
+    harness.cluster.unavailable_until = harness.clock.now() + 25
+    result = await harness.wait_for(task)
+
+    assert result.status is RestartStatus.DONE
+    assert result.seconds_without_quorum == 0
+    assert result.seconds_unknown == pytest.approx(25, abs=1)
 
 
 async def test_second_restart_is_refused_until_the_first_has_ended(tmp_path):

@@ -108,7 +108,9 @@ async def test_reset_at_closed_gate_reports_quorum_loss():
     interfere(sim, lambda _: setattr(sim.servers["zk-0"], "broken", False), lambda: sim.time >= 1030)
     result, _ = await run_rollout(sim)
     assert result.takeover is not None and result.takeover.unchecked == tuple(sim.recreated) == ("zk-1", "zk-2", "zk-0")
-    assert (result.min_serving, result.takeover.seconds_without_quorum) == (1, 7 + 2 * result.elections)
+    assert (result.min_serving, result.elections) == (1, 2)
+    # An outage of seven polls, and elections of two. The upper bound of each includes one more interval.
+    assert result.takeover.seconds_without_quorum == 8 + 3 * result.elections
 
 
 async def test_released_member_does_not_count_as_unchecked():

@@ -9,8 +9,7 @@ from collections.abc import Mapping
 
 from zktui.core.advice.crowding import find_crowded_nodes
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members, evaluate_quorum
-from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
+from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, assemble_members
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.maintenance.engine.ensembles.unplanned import is_in_planned_election
 from zktui.maintenance.model.outcome import EnsembleCondition
@@ -20,6 +19,7 @@ from zktui.maintenance.rules.waived_ensembles import is_waived
 from zktui.maintenance.state.run_state import MachineState, QuorumObservation, StepContext
 from zktui.safety.gates.down_ensembles import format_down_code, is_ensemble_down
 from zktui.safety.journal.event import JournalKind, JsonValue
+from zktui.safety.monitor.quorum_periods import get_period_health
 from zktui.safety.monitor.quorum_tally import ANNOUNCE_AFTER
 from zktui.util.structs import replace
 from zktui.util.text import format_duration, summarize_names
@@ -73,15 +73,7 @@ def has_unidentified_member(state: MachineState) -> bool:
 
 def _evaluate_quorum(ctx: StepContext, ensemble: Ensemble) -> QuorumStatus:
     """Evaluate the quorum with the last known configuration, which is read only for snapshots that decide something."""
-    ensemble_pods = ctx.snapshot.pods.get(ensemble.key)
-    config = ctx.state.observed.configs.get(ensemble.key)
-    if ensemble_pods is None or ensemble_pods.value is None:
-        voters = len(config.voters) if config is not None else 0
-        problem = QuorumReason(QuorumCause.PODS_UNREAD, error=ensemble_pods.reason if ensemble_pods else "not read")
-        return QuorumStatus(QuorumHealth.UNKNOWN, voters, serving=0, problem=problem)
-
-    pods = ctx.snapshot.get_member_pods(ensemble)
-    return evaluate_quorum(assemble_members(pods, ctx.snapshot.reports, config), config, ctx.now)
+    return ctx.snapshot.evaluate_quorum(ensemble, ctx.now, last_config=ctx.state.observed.configs.get(ensemble.key))
 
 
 def _compute_spare(quorums: list[QuorumStatus]) -> int | None:
@@ -204,7 +196,7 @@ def _build_observation(
     ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus, old: QuorumObservation | None
 ) -> QuorumObservation:
     # A run acts on timeouts as on a loss, which is the safe side. Its report tells them apart by `late`.
-    health = QuorumHealth.NO_QUORUM if quorum.late else quorum.health
+    health = get_period_health(quorum)
     new = QuorumObservation(
         health=health.value,
         serving=quorum.serving,

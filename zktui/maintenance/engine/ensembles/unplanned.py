@@ -8,11 +8,12 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.nodes.node_health import TRACKED_STEPS
 from zktui.maintenance.model.outcome import UnplannedEvent, UnplannedKind
-from zktui.maintenance.report.outages import PLANNED_ELECTION_SECONDS, TIMEOUT_OUTAGE_SECONDS
 from zktui.maintenance.rules.exec_checks import is_outage_accepted, list_landed_pods
 from zktui.maintenance.rules.waived_ensembles import is_waived
 from zktui.maintenance.state.run_state import OpenOutage, StepContext, WatchedMember
 from zktui.safety.gates.rollout_in_progress import find_outdated_pods
+from zktui.safety.monitor.outages import PLANNED_ELECTION_SECONDS
+from zktui.safety.monitor.quorum_periods import TIMEOUT_OUTAGE_SECONDS
 from zktui.util.structs import replace
 
 DOWN_AFTER = 5.0
