@@ -7,6 +7,7 @@ GROUPS: dict[str, dict[str, str]] = {
         "core/diagnosis/budget_limit.py": r"propose_limit$|_count_members$",
         "core/kube/availability.py": WHOLE_MODULE,
         "core/kube/pdb.py": WHOLE_MODULE,
+        "core/kube/stuck_update.py": WHOLE_MODULE,
         "core/zookeeper/data_watermark.py": WHOLE_MODULE,
         "core/zookeeper/peer_paths.py": WHOLE_MODULE,
         "core/zookeeper/quorum.py": WHOLE_MODULE,

@@ -9,13 +9,13 @@ from zktui.core.diagnosis.member_state import STARTUP_SECONDS, DownState, format
 from zktui.core.diagnosis.problem import Cause
 from zktui.core.kube.events import ObservedEvent
 from zktui.core.kube.objects import ContainerWait, Pod
+from zktui.core.kube.stuck_update import ROUTINE_WAITS
 from zktui.core.zookeeper.types import Ensemble
 
 NODE_NOT_READY = "NodeNotReady"
 
 _SETUP_FAILURE_REASONS = ("FailedMount", "FailedAttachVolume", "FailedMapVolume", "FailedCreatePodSandBox")
 _SETUP_SUCCESS_REASONS = ("Pulling", "Pulled", "Created", "Started")
-_UNINFORMATIVE_WAITS = ("", "ContainerCreating", "PodInitializing", "CrashLoopBackOff")
 _IMAGE_WAITS = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
 
 
@@ -78,7 +78,7 @@ def _explain_unstarted_pod(pod: Pod, container: str, lookup: Lookup) -> Cause | 
 
 
 def _explain_waits(pod: Pod, waits: Sequence[ContainerWait]) -> Cause | None:
-    wait = next((wait for wait in waits if wait.reason not in _UNINFORMATIVE_WAITS), None)
+    wait = next((wait for wait in waits if wait.reason not in ROUTINE_WAITS), None)
     if wait is None:
         return None
 
