@@ -6,7 +6,18 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.diagnosis.causes import NODE_NOT_READY
 from zktui.core.diagnosis.facts import NO_ACTIVITY, Activity, Facts, Lookup
 from zktui.core.diagnosis.problem import Problem
-from zktui.core.diagnosis.rules import access, activity, clients, data, history, members, quorum_loss, splits, topology
+from zktui.core.diagnosis.rules import (
+    access,
+    activity,
+    clients,
+    data,
+    history,
+    members,
+    quorum_loss,
+    splits,
+    topology,
+    updates,
+)
 from zktui.core.health.model import UNMEASURED, Health
 from zktui.core.zookeeper.types import EnsembleKey, Member
 from zktui.util.structs import replace
@@ -18,6 +29,7 @@ RULES: tuple[Callable[[Facts], Iterable[Problem]], ...] = (
     quorum_loss.find_quorum_problem,
     topology.find_separate_data,
     data.find_data_problems,
+    updates.find_stuck_updates,
     members.find_missing_members,
     members.find_down_members,
     members.find_restarting_members,
@@ -39,6 +51,7 @@ RULES: tuple[Callable[[Facts], Iterable[Problem]], ...] = (
 def diagnose(facts: Facts) -> tuple[Problem, ...]:
     """Return the ensemble's problems, worst first. This makes no request, and reads no clock."""
     problems = [members.attribute_to_rollout(problem, facts) for rule in RULES for problem in rule(facts)]
+    problems = updates.defer_to_stuck_updates(problems, facts)
     return tuple(sorted(problems, key=lambda problem: problem.severity.rank))
 
 
@@ -64,6 +77,8 @@ def explain_members(facts: Facts) -> list[Problem]:
     looked_up = {lookup.name for lookup in facts.lookups if lookup.namespace == facts.ensemble.namespace}
     explained: list[Problem] = []
     for problem in diagnose(facts):
+        if problem.code == updates.UPDATE_STUCK:
+            continue  # The operation may be about to replace that pod, whose own problem has the fault.
         is_node_dead = problem.cause is not None and problem.cause.reason == NODE_NOT_READY
         if problem.explanation is not None and (problem.subject in looked_up or is_node_dead):
             explained.append(problem)

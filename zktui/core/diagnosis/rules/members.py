@@ -30,6 +30,7 @@ MEMBER_DOWN = "member-down"
 MEMBER_UNKNOWN = "member-unknown"
 MEMBER_RESTARTING = "member-restarting"
 POD_NOT_CREATED = "pod-not-created"
+SIDECAR_FAILING = "sidecar-failing"
 VOTER_WITHOUT_POD = "voter-without-pod"
 ABSENCE_CODES = (MEMBER_DOWN, MEMBER_UNKNOWN, POD_NOT_CREATED, VOTER_WITHOUT_POD)
 """The problems of a member that does not serve. It has at most one of them."""
@@ -99,7 +100,7 @@ def find_failing_sidecars(facts: Facts) -> Iterator[Problem]:
         for container in list_failing_containers(pod, facts.timestamp):
             if container != facts.get_server_container(pod) and facts.find_dead_node(pod) is None:
                 cause = explain_container(pod, container, facts.get_lookup(pod))
-                yield _build_running_problem("sidecar-failing", "has a failing sidecar", pod, cause)
+                yield _build_running_problem(SIDECAR_FAILING, "has a failing sidecar", pod, cause)
 
 
 def _build_running_problem(code: str, predicate: str, pod: Pod, cause: Cause | None) -> Problem:
