@@ -26,7 +26,7 @@ from zktui.maintenance.engine.requests.remediate import run_remediation
 from zktui.maintenance.engine.runner import Engine, StoreWatch
 from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.options import OptionChanges, Options
-from zktui.maintenance.model.plan import GATE_CLOSED_CODE, NodePlan, Plan
+from zktui.maintenance.model.plan import NodePlan, Plan
 from zktui.maintenance.model.read_errors import ReadFailure
 from zktui.maintenance.model.run import Run, UnfinishedRun
 from zktui.maintenance.planner.build_plan import build_plan
@@ -70,12 +70,12 @@ from zktui.safety.model.errors import (
 )
 from zktui.safety.model.finding import Action, Finding, FindingLevel
 from zktui.safety.model.object_names import RUN_ANNOTATION
-from zktui.safety.review.preflight import should_read_again
+from zktui.safety.model.ways import Restart
+from zktui.safety.review.health import should_read_again
 from zktui.safety.snapshot.affected_ensembles import find_ensembles
 from zktui.safety.snapshot.capacity import NODE_BATCH_SIZE
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, gather_by_key
 from zktui.safety.snapshot.collect import read_snapshot
-from zktui.safety.snapshot.dependencies import Restart
 from zktui.safety.snapshot.liveness import guard_hold
 from zktui.safety.snapshot.restart_facts import (
     InspectionClients,
@@ -86,7 +86,7 @@ from zktui.safety.snapshot.restart_facts import (
 from zktui.safety.snapshot.scope import SnapshotScope
 from zktui.util.structs import replace
 
-__all__ = ["GATE_CLOSED_CODE", "MaintenanceService", "NodePlan", "Options", "Plan"]
+__all__ = ["MaintenanceService", "NodePlan", "Options", "Plan"]
 
 MAX_INLINE_PLAN_PODS = 300
 """The most pods for which a plan is built on the event loop."""

@@ -7,7 +7,9 @@ from msgspec import Struct
 
 from zktui.core.diagnosis.facts import NamespacedName
 from zktui.safety.model.finding import Finding, FindingLevel
-from zktui.safety.model.gate import Gate, GateStatus
+from zktui.safety.model.gate import GateStatus
+from zktui.safety.model.review import NO_REVIEW, Review
+from zktui.safety.review.gate_findings import describe_remedy
 from zktui.util.document import (
     BULLET,
     FAILED,
@@ -22,69 +24,19 @@ from zktui.util.document import (
     TextStyle,
     build_section,
 )
-from zktui.util.text import format_count, to_sentence
+from zktui.util.text import capitalize_first, format_count, to_sentence
 
 WAITING = Styled("…", TextStyle.WARNING)
-_GATE_MARKS = {GateStatus.OK: PASSED, GateStatus.WAITING: WAITING, GateStatus.BLOCKED: FAILED}
+READ_ONLY_CODE = "read-only"
+INVALID_REQUEST_CODE = "invalid-request"
+NOT_FOUND_CODE = "not-found"
+READ_FAILED_CODE = "read-failed"
+CONFLICT_CODE = "conflict"
+"""The request cannot be applied to the objects as they are."""
 
 
-class ObstacleCode(enum.StrEnum):
-    NO_CHANGE = "nothing"
-    """The workload is already in the requested state."""
-    INVALID_REQUEST = "request"
-    READ_ONLY = "read-only"
-    MISSING = "missing"
-    FORBIDDEN = "forbidden"
-    READ_FAILED = "unread"
-    """Required information could not be read."""
-    CONFLICT = "conflict"
-    """Another workload has the same name, or the API server rejects an object."""
-    MAINTENANCE = "maintenance"
-    """Another run holds the Lease."""
-    UNKNOWN = "unknown"
-    QUORUM = "quorum"
-    MEMBERS = "members"
-    OUTAGE = "outage"
-    UPDATE_IN_PROGRESS = "update"
-    HELD = "held"
-    DISRUPTED = "disrupted"
-    """Another program is disrupting a member or its node, which closes the alone gate."""
-    SPLIT = "split"
-    """The ensemble has two leaders, or the change can give it two."""
-    DRILL_BLOCKED = "drill"
-    RESTART_BLOCKED = "restart"
-
-
-OVERRIDABLE_CODES = frozenset(
-    {
-        ObstacleCode.UNKNOWN,
-        ObstacleCode.QUORUM,
-        ObstacleCode.MEMBERS,
-        ObstacleCode.OUTAGE,
-        ObstacleCode.UPDATE_IN_PROGRESS,
-        ObstacleCode.HELD,
-        ObstacleCode.DISRUPTED,
-    }
-)
-"""The obstacles that the user can override by typing the ensemble's name."""
-
-
-class Obstacle(Struct, frozen=True):
-    """A reason why an operation cannot start, or starts only if the user types a name. Its code sets the exit code."""
-
-    code: ObstacleCode
-    text: str
-    """The message, without a final period."""
-    hint: str = ""
-    subject: str = ""
-    """For `DISRUPTED`, what tells this disruption from others."""
-    command: str | None = None
-    """The command that the hint introduces."""
-
-    @property
-    def is_fatal(self) -> bool:
-        """Whether no confirmation can override this obstacle."""
-        return self.code not in OVERRIDABLE_CODES
+def build_read_only_stop(reason: str) -> Finding:
+    return Finding.to_block(READ_ONLY_CODE, reason.removesuffix("."))
 
 
 class OperationPreview(Struct, frozen=True):
@@ -93,46 +45,39 @@ class OperationPreview(Struct, frozen=True):
     summary: str
     """One sentence that says what the operation does, with full names."""
     details: Document = ()
-    obstacles: tuple[Obstacle, ...] = ()
-    findings: tuple[Finding, ...] = ()
-    """The notes, warnings and stops. Each stop has to be acknowledged separately."""
+    review: Review = NO_REVIEW
     confirmation: str = ""
     """The text that the user must type, or "" if a key press is enough."""
-    can_start: bool = True
-    """False if there is nothing to do, or if no confirmation can override the obstacles."""
-    waiting_checks: int = 0
-    """The number of checks that the operation will wait for."""
+    has_change: bool = True
+    """False if there is nothing to start."""
 
     @property
-    def stops(self) -> tuple[Finding, ...]:
-        return tuple(finding for finding in self.findings if finding.needs_acknowledgment)
-
-    @property
-    def stop_codes(self) -> frozenset[str]:
-        return frozenset(finding.code for finding in self.stops)
+    def can_start(self) -> bool:
+        """Whether the operation can start once its stops are acknowledged."""
+        return self.has_change and not self.review.blockers
 
     @property
     def is_view_only(self) -> bool:
         """Whether there is nothing to start, although nothing is wrong."""
-        return not self.can_start and not self.obstacles
+        return not self.has_change and not self.review.blockers
 
     @property
     def verdict(self) -> Paragraph:
         """The answer to the question whether the operation can start."""
+        review = self.review
         if self.is_view_only:
             return Paragraph(Styled(self.summary, TextStyle.STRONG))
 
-        count = len(self.obstacles) + len(self.stops)
-        if not self.can_start:
-            return Paragraph(Styled(f"Blocked: {format_count(count, 'problem')}.", TextStyle.BAD), FAILED)
-        if count:
-            consent = "an override" if self.obstacles else "an acknowledgment"
-            return Paragraph(Styled(f"Needs {consent}: {format_count(count, 'problem')}.", WARNING.style), WARNING)
-        if self.waiting_checks:
-            text = f"Can start, but will wait for {format_count(self.waiting_checks, 'check')} to pass."
+        problems = format_count(len(review.problems), "problem")
+        if review.blockers:
+            return Paragraph(Styled(f"Blocked: {problems}.", TextStyle.BAD), FAILED)
+        if review.problems:
+            return Paragraph(Styled(f"Needs an acknowledgment: {problems}.", WARNING.style), WARNING)
+        if review.waiting_gates:
+            text = f"Can start, but will wait for {format_count(len(review.waiting_gates), 'check')} to pass."
             return Paragraph(Styled(text, TextStyle.WARNING), WAITING)
 
-        count = sum(finding.level is not FindingLevel.INFO for finding in self.findings)
+        count = sum(finding.level is not FindingLevel.INFO for finding in review.findings)
         warnings = f", with {format_count(count, 'warning')}" if count else ""
         return Paragraph(Styled(f"Ready to start{warnings}.", TextStyle.GOOD), PASSED)
 
@@ -144,27 +89,44 @@ class OperationPreview(Struct, frozen=True):
         return (build_section("", self.verdict, self._iter_reasons()), build_section("", summary), *self.details)
 
     def _iter_reasons(self) -> Iterator[Paragraph | Command]:
-        for obstacle in self.obstacles:
-            yield Paragraph(f"{to_sentence(obstacle.text)} {obstacle.hint}".rstrip(), FAILED, indent=1)
-            if obstacle.command is not None:
-                yield Command(obstacle.command, indent=3)
+        """Yield all that holds the operation back, and then the warnings. A front end says how to accept a stop."""
+        review = self.review
+        for blocker in review.blockers:
+            yield Paragraph(
+                f"{to_sentence(blocker.text)} {capitalize_first(blocker.advice)}".rstrip(), FAILED, indent=1
+            )
+            if blocker.command:
+                yield Command(blocker.command, indent=3)
+        for stop in review.unacknowledged:
+            yield from _describe_finding(stop, FAILED)
+        for gate in review.waiting_gates:
+            remedy = describe_remedy(gate) if gate.status is GateStatus.BLOCKED or gate.resume_flags else ""
+            yield Paragraph(f"{to_sentence(gate.summary)} {remedy}".rstrip(), WAITING, indent=1)
 
-        stops_first = sorted(self.findings, key=lambda finding: not finding.needs_acknowledgment)
-        for finding in stops_first:
-            yield Paragraph(to_sentence(finding.text), _get_finding_mark(finding), indent=1)
-            if finding.command:
-                yield Paragraph(finding.remedy.removesuffix(finding.command).rstrip(), indent=2)
-                yield Command(finding.command, indent=3)
+        for finding in review.findings:
+            if finding in review.problems:
+                continue
+            if finding.needs_acknowledgment:
+                yield Paragraph(f"{finding.text} (acknowledged).", WARNING, indent=1)
+            else:
+                yield from _describe_finding(finding, BULLET if finding.level is FindingLevel.INFO else WARNING)
 
 
-def _get_finding_mark(finding: Finding) -> Styled:
-    if finding.needs_acknowledgment:
-        return FAILED
-    return BULLET if finding.level is FindingLevel.INFO else WARNING
+def _describe_finding(finding: Finding, mark: Styled) -> Iterator[Paragraph | Command]:
+    yield Paragraph(to_sentence(finding.text), mark, indent=1)
+    if finding.command:
+        if finding.advice:
+            yield Paragraph(finding.advice, indent=2)
+        yield Command(finding.command, indent=3)
 
 
-def build_gate_paragraph(gate: Gate) -> Paragraph:
-    return Paragraph(gate.summary, _GATE_MARKS[gate.status])
+def build_checks_section(review: Review) -> Section:
+    """List the gates of a single member that are open. The verdict has the others."""
+    waiting = {gate.name for gate in review.waiting_gates}
+    reported = tuple(finding.text for finding in review.findings)
+    passed = (gate for gate in review.gates if gate.is_open and gate.name not in waiting)
+    gates = () if review.blockers else (gate for gate in passed if not gate.evidence.startswith(reported))
+    return build_section("Checks", (Paragraph(gate.summary, PASSED) for gate in gates))
 
 
 class OperationResult(Struct, frozen=True):

@@ -36,7 +36,7 @@ from zktui.maintenance.state.lease_record import decode_record
 from zktui.maintenance.state.node_annotations import build_cordon_annotations
 from zktui.maintenance.state.run_state import LeaseState, MachineState, StepContext
 from zktui.maintenance.state.waits import Awaited, WaitKey
-from zktui.safety.gates.evaluate import GateInput
+from zktui.safety.gates.request import GateInput
 from zktui.safety.lease.run_header import RunStatus
 from zktui.safety.model.object_names import LEASE_NAME, RUN_ANNOTATION, STATE_ANNOTATION
 from zktui.safety.model.placement import Placement, PlannedMember

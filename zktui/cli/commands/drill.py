@@ -2,8 +2,8 @@
 
 import argparse
 
-from zktui.cli.arguments import YES_HELP, Parser, add_command, add_global_flags, add_output_flag
-from zktui.cli.commands.rollout import add_acknowledge_flag
+from zktui.cli.arguments import Parser, add_command, add_global_flags, add_output_flag
+from zktui.cli.commands.restart import add_stop_flags, build_stop_options
 lazy from zktui.cli.bootstrap import run_with_session
 lazy from zktui.cli.handlers.drill import ProcessDrillRequest, StorageDrillRequest, run_process_drill, run_storage_drill
 lazy from zktui.config.settings import Settings
@@ -32,31 +32,25 @@ def add_flags(parser: Parser) -> None:
         "statefulset", nargs="?", default="", metavar="NAME", help="name of the StatefulSet, if there are several"
     )
     storage.add_argument("--cascade", choices=("orphan", "background"), default="orphan", help=CASCADE_HELP)
-    storage.add_argument(
-        "--accept-outage",
-        action="store_true",
-        help="allow the loss of quorum during the drill; required for --cascade background",
-    )
     storage.add_argument("--finish", action="store_true", help="finish an interrupted drill")
 
     for subparser in (process, storage):
-        subparser.add_argument("-y", "--yes", action="store_true", help=YES_HELP)
-        add_acknowledge_flag(subparser)
+        add_stop_flags(subparser)
         add_output_flag(subparser, "jsonl")
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
     if args.drill == "process":
         process_request = ProcessDrillRequest(
-            member=args.member, yes=args.yes, output=args.output, acknowledged=frozenset(args.acknowledged)
+            member=args.member, yes=args.yes, output=args.output, plan_only=args.plan, options=build_stop_options(args)
         )
         return run_with_session(settings, lambda session: run_process_drill(session, process_request))
     storage_request = StorageDrillRequest(
         orphan=args.cascade == "orphan",
-        accept_outage=args.accept_outage,
         finish=args.finish,
         yes=args.yes,
         output=args.output,
-        acknowledged=frozenset(args.acknowledged),
+        plan_only=args.plan,
+        options=build_stop_options(args),
     )
     return run_with_session(settings, lambda session: run_storage_drill(session, storage_request))

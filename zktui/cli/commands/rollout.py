@@ -1,24 +1,22 @@
 """`zktui rollout`: update an ensemble's pods. Also defines the flags of every command that replaces pods."""
 
 import argparse
+import math
 
 from zktui.cli.arguments import (
-    YES_HELP,
     Parser,
     add_command,
     add_global_flags,
     add_output_flag,
     add_verbose_flag,
     parse_duration,
-    parse_non_negative_int,
 )
+from zktui.cli.commands.restart import add_stop_flags, build_stop_options
 from zktui.util.errors import UsageError
 lazy from zktui.cli.bootstrap import run_with_session
 lazy from zktui.cli.handlers.rollout import RolloutRequest, run_rollout
 lazy from zktui.cli.handlers.rollout_common import ChangeOptions
 lazy from zktui.config.settings import Settings
-lazy from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
-lazy from zktui.operations.rollout.preconditions import Waivers
 lazy from zktui.operations.rollout.resources import InvalidQuantityError, ResourceRequirements, parse_resources
 
 HELP = "manage rolling updates without losing quorum"
@@ -49,6 +47,9 @@ def add_flags(parser: Parser) -> None:
         add_name_argument(subparser)
         if verb in ("undo", "restart", "resume"):
             add_change_flags(subparser)
+        elif verb == "pause":
+            add_stop_flags(subparser)  # The command that it prints for the resume repeats them.
+            add_output_flag(subparser)
         else:
             add_output_flag(subparser)
 
@@ -91,19 +92,13 @@ def add_name_argument(parser: Parser) -> None:
 
 
 def add_change_flags(parser: Parser) -> None:
-    parser.add_argument("-y", "--yes", action="store_true", help=YES_HELP)
-    parser.add_argument(
-        "--override",
-        default="",
-        metavar="NAME",
-        help="start even if the ensemble is not healthy; NAME must be the StatefulSet's name",
-    )
+    add_stop_flags(parser)
     parser.add_argument(
         "--timeout",
         type=parse_duration,
         default=300.0,
         metavar="DURATION",
-        help="how long to wait for each member (default: 5m)",
+        help="how long to wait for each member; 0 means no limit (default: 5m)",
     )
     parser.add_argument(
         "--dwell",
@@ -111,18 +106,8 @@ def add_change_flags(parser: Parser) -> None:
         metavar="DURATION",
         help="stabilization period after a member rejoins (default: based on syncLimit)",
     )
-    spare = OPTION_SPECS_BY_FIELD["spare"]
-    parser.add_argument(spare.flag, type=parse_non_negative_int, metavar=spare.metavar, help=spare.help)
-    add_acknowledge_flag(parser)
     add_output_flag(parser)
     add_verbose_flag(parser)
-
-
-def add_acknowledge_flag(parser: Parser) -> None:
-    option = OPTION_SPECS_BY_FIELD["acknowledged"]
-    parser.add_argument(
-        option.flag, dest=option.field, action="append", default=[], metavar=option.metavar, help=option.help
-    )
 
 
 def build_request(args: argparse.Namespace, verb: str) -> RolloutRequest:
@@ -146,14 +131,16 @@ def build_request(args: argparse.Namespace, verb: str) -> RolloutRequest:
 
 def build_change_options(args: argparse.Namespace) -> ChangeOptions:
     flags = vars(args)
+    timeout = flags.get("timeout", 300.0)
+    if "plan" not in flags:  # The verb changes nothing.
+        return ChangeOptions(timeout=timeout, output=args.output)
     return ChangeOptions(
-        yes=flags.get("yes", False),
-        override=flags.get("override", ""),
-        timeout=flags.get("timeout", 300.0),
-        dwell=flags.get("dwell"),
+        yes=args.yes,
+        plan_only=args.plan,
+        timeout=timeout or math.inf,
         output=args.output,
         verbose=flags.get("verbose", False),
-        waivers=Waivers(flags.get("spare"), frozenset(flags.get("acknowledged", ()))),
+        stop=build_stop_options(args),
     )
 
 

@@ -10,8 +10,6 @@ from zktui.cli.handlers.rollout_common import (
     ChangeOptions,
     build_progress_printer,
     build_result_fields,
-    check_findings,
-    check_obstacles,
     confirm_change,
     get_exit_code,
     require_workloads,
@@ -19,11 +17,13 @@ from zktui.cli.handlers.rollout_common import (
     select_statefulset,
 )
 from zktui.cli.handlers.select_ensemble import find_ensembles
+from zktui.cli.handlers.stop_review import JsonFields, present_review
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, to_json
 from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.deploy_documents import build_deploy_preview, build_deploy_result
 from zktui.operations.rollout.manifest import DeploySpec, find_spec_error, format_connection_string
 from zktui.operations.rollout.snapshot import RolloutSnapshot
+from zktui.operations.summary import OperationPreview
 from zktui.safety.journal.event import JsonValue
 from zktui.session import Session
 from zktui.util.errors import (
@@ -72,20 +72,22 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
     deployment = await workloads.plan_deploy(
         await _select_target(session, request.spec),
         lambda reason: warn(sanitize(to_sentence(reason))),
+        options=options.get_stop_options(),
         force=request.force,
-        preview_only=request.diff,
+        preview_only=request.diff and not options.plan_only,
+        plan_only=options.plan_only,
     )
     preview = build_deploy_preview(deployment, diff_only=request.diff)
-    if not request.is_json and deployment.results:
-        echo(format_for_stdout(preview.document) + "\n")
-
     if not all(outcome.status.is_accepted for outcome in deployment.results):
-        return _report_rejection(deployment, request)
-    if deployment.fatal_obstacle is None:
-        check_findings(preview.findings, options.waivers.acknowledged, previewed=not request.is_json)
-    confirmation = await check_obstacles(
-        deployment.obstacles, deployment.spec.name, options.override, quiet=request.is_json
-    )
+        return _report_rejection(deployment, preview, request)
+
+    def print_json(fields: JsonFields) -> None:
+        result = "plan" if options.plan_only else "refused"
+        echo_json(_build_json(deployment.spec, deployment.results, result) | fields, indent=2)
+
+    exit_code = present_review(preview, plan_only=options.plan_only, print_json=print_json if request.is_json else None)
+    if exit_code is not None:
+        return exit_code
 
     if request.diff:
         if request.is_json:
@@ -101,13 +103,10 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
     result = await run_interruptible(
         lambda is_stopped: workloads.execute_deploy(
             deployment,
-            confirmation,
             print_applied,
             build_progress_printer(options),
             is_stopped,
             timeout=options.timeout,
-            dwell=options.dwell,
-            waivers=options.get_run_waivers(),
         )
     )
     return _report_result(deployment, result, request)
@@ -131,11 +130,13 @@ async def _select_target(session: Session, spec: DeploySpec) -> DeploySpec:
     return spec
 
 
-def _report_rejection(deployment: DeployPlan, request: DeployRequest) -> int:
+def _report_rejection(deployment: DeployPlan, preview: OperationPreview, request: DeployRequest) -> int:
     """Report that the dry run failed, and return the exit code."""
     rejected = [outcome for outcome in deployment.results if not outcome.status.is_accepted]
     if request.is_json:
         echo_json(_build_json(deployment.spec, deployment.results, "refused"), indent=2)
+    else:
+        echo(format_for_stdout(preview.document) + "\n")
     warn(f"The dry run failed for {format_count(len(rejected), 'object')}. Nothing was changed.")
     if any(outcome.status is ApplyStatus.CONFLICT for outcome in rejected):
         warn("Another field manager owns some fields. Use flags that keep their values, or take them with --force.")

@@ -8,10 +8,13 @@ from msgspec import Struct
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.document import format_for_stdout
 from zktui.cli.handlers.output import echo, echo_event, echo_json, echo_prose, warn
-from zktui.cli.handlers.rollout_common import check_findings
+from zktui.cli.handlers.rollout_common import build_json_object
 from zktui.cli.handlers.select_ensemble import build_ambiguity_error, find_ensembles, is_selected, select_ensemble
+from zktui.cli.handlers.stop_review import JsonFields, present_review
 from zktui.cli.handlers.where import format_unfinished_drill
+from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.drills.documents import (
+    build_finish_preview,
     build_process_preview,
     build_process_result,
     build_storage_preview,
@@ -24,9 +27,10 @@ from zktui.operations.summary import OperationPreview, OperationResult
 from zktui.safety.journal.event import JournalEvent
 from zktui.safety.journal.file import to_json
 from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.options import DEFAULT_OPTIONS, StopOptions
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_OK, BlockedError, UsageError, ZktuiError
-from zktui.util.text import join_names, sanitize, to_sentence
+from zktui.util.text import join_names, sanitize
 
 OutputFormat = Literal["text", "jsonl"]
 
@@ -35,38 +39,39 @@ class ProcessDrillRequest(Struct, frozen=True):
     member: str
     yes: bool = False
     output: OutputFormat = "text"
-    acknowledged: frozenset[str] = frozenset()
+    plan_only: bool = False
+    options: StopOptions = DEFAULT_OPTIONS
 
 
 async def run_process_drill(session: Session, request: ProcessDrillRequest) -> int:
     """Stop one member's server and follow its recovery. Return 0 if it rejoins, otherwise 1. Raises ZktuiError."""
-    drills = require_drills(session)
+    drills = require_drills(session, plan_only=request.plan_only)
     view = await select_ensemble(session, member=request.member)
-    review = await drills.review_process(view.ensemble, request.member)
-    _check_preview(build_process_preview(review), request)
+    review = await drills.review_process(view.ensemble, request.member, request.options)
+    if (exit_code := _present(build_process_preview(review), view.ensemble, request)) is not None:
+        return exit_code
 
-    question = f"\nType {sanitize(request.member)} to kill its ZooKeeper process: "
+    question = f"Type {sanitize(request.member)} to kill its ZooKeeper process: "
     confirmation = await prompt_confirmation(question, review.confirmation, yes=request.yes)
     if confirmation is None:
         return EXIT_FAILED
 
     outcome = await run_uninterrupted(
-        lambda: drills.run_process_drill(
-            review, confirmation, build_event_printer(request.output), acknowledged=request.acknowledged
-        )
+        lambda: drills.run_process_drill(review, confirmation, build_event_printer(request.output))
     )
     return _report_result(build_process_result(outcome), request.output)
 
 
-def _check_preview(preview: OperationPreview, request: ProcessDrillRequest | StorageDrillRequest) -> None:
-    """Print the preview. Raises BlockedError if the drill cannot start, or if a stop was not acknowledged."""
-    if request.output == "text":
-        echo(format_for_stdout(preview.document))
-    if not preview.can_start:
-        obstacle = preview.obstacles[0]
-        message = f"Cannot start the drill. {to_sentence(obstacle.text)} Nothing was changed."
-        raise BlockedError(sanitize(message), sanitize(obstacle.hint))
-    check_findings(preview.findings, request.acknowledged, previewed=request.output == "text")
+def _present(
+    preview: OperationPreview, target: Ensemble | DrillRecovery, request: ProcessDrillRequest | StorageDrillRequest
+) -> int | None:
+    """Print the review, as `present_review` does."""
+
+    def print_json(fields: JsonFields) -> None:
+        echo_json(build_json_object("DrillPlan", target, message=preview.summary, **fields))
+
+    is_json = request.output == "jsonl"
+    return present_review(preview, plan_only=request.plan_only, print_json=print_json if is_json else None)
 
 
 def _report_result(result: OperationResult, output: OutputFormat) -> int:
@@ -75,11 +80,11 @@ def _report_result(result: OperationResult, output: OutputFormat) -> int:
     return EXIT_OK if result.succeeded else EXIT_FAILED
 
 
-def require_drills(session: Session) -> DrillService:
+def require_drills(session: Session, *, plan_only: bool) -> DrillService:
     if session.drills is None:
         raise ZktuiError("Drills need a connection to a Kubernetes cluster.")
-    if session.settings.read_only:
-        raise UsageError(session.settings.read_only_reason, "The drill was not started.")
+    if session.settings.read_only and not plan_only:
+        raise UsageError(session.settings.read_only_reason, "The drill was not started. To see the review, add --plan.")
     return session.drills
 
 
@@ -132,11 +137,11 @@ def build_event_printer(output: OutputFormat) -> Callable[[JournalEvent], None]:
 
 class StorageDrillRequest(Struct, frozen=True):
     orphan: bool = True
-    accept_outage: bool = False
     finish: bool = False
     yes: bool = False
     output: OutputFormat = "text"
-    acknowledged: frozenset[str] = frozenset()
+    plan_only: bool = False
+    options: StopOptions = DEFAULT_OPTIONS
 
 
 async def run_storage_drill(session: Session, request: StorageDrillRequest) -> int:
@@ -144,7 +149,7 @@ async def run_storage_drill(session: Session, request: StorageDrillRequest) -> i
 
     Return 0 if all data is present, 1 if not, and 3 while an earlier drill is unfinished.
     """
-    drills = require_drills(session)
+    drills = require_drills(session, plan_only=request.plan_only)
     unfinished = drills.list_unfinished()
     if request.finish:
         return await _finish_interrupted(session, drills, unfinished, request)
@@ -154,20 +159,17 @@ async def run_storage_drill(session: Session, request: StorageDrillRequest) -> i
         return EXIT_BLOCKED
 
     view = await select_ensemble(session)
-    review = await drills.review_storage(view.ensemble, orphan=request.orphan, accept_outage=request.accept_outage)
-    _check_preview(build_storage_preview(review), request)
+    review = await drills.review_storage(view.ensemble, request.options, orphan=request.orphan)
+    if (exit_code := _present(build_storage_preview(review), view.ensemble, request)) is not None:
+        return exit_code
 
-    question = f"\nType {sanitize(review.confirmation)} to delete and recreate this StatefulSet: "
+    question = f"Type {sanitize(review.confirmation)} to delete and recreate this StatefulSet: "
     confirmation = await prompt_confirmation(question, review.confirmation, yes=request.yes)
     if confirmation is None:
         return EXIT_FAILED
 
     on_event = build_event_printer(request.output)
-    outcome = await run_uninterrupted(
-        lambda: drills.run_storage_drill(
-            review, confirmation, on_event, accept_outage=request.accept_outage, acknowledged=request.acknowledged
-        )
-    )
+    outcome = await run_uninterrupted(lambda: drills.run_storage_drill(review, confirmation, on_event))
     return _report_result(build_storage_result(outcome), request.output)
 
 
@@ -193,6 +195,9 @@ async def _finish_interrupted(
         for drill in unfinished:
             warn(format_unfinished_drill(drill))
         return EXIT_OK
+
+    if request.plan_only:
+        return max(_present(build_finish_preview(drill), drill, request) or EXIT_OK for drill in matching)
 
     codes: list[int] = []
     for drill in matching:

@@ -2,7 +2,6 @@
 
 from zktui.cli.handlers.document import format_for_stdout
 from zktui.cli.handlers.output import echo, echo_json, warn
-from zktui.cli.handlers.plan_json import finding_to_json, gate_to_json
 from zktui.cli.handlers.rollout_common import (
     ChangeOptions,
     build_json_object,
@@ -11,6 +10,7 @@ from zktui.cli.handlers.rollout_common import (
     run_interruptible,
 )
 from zktui.cli.handlers.select_ensemble import select_ensemble
+from zktui.cli.handlers.stop_review import JsonFields, present_review
 from zktui.cli.handlers.sync import sync_or_warn
 from zktui.core.advice import command_hints
 from zktui.operations.restart.documents import build_restart_preview, build_restart_result
@@ -23,12 +23,11 @@ from zktui.operations.restart.model import (
     RestartReview,
     RestartStatus,
 )
-from zktui.operations.summary import ObstacleCode
 from zktui.safety.journal.event import JsonValue
 from zktui.safety.model.client_sessions import JSON_KEY
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_FORBIDDEN, EXIT_INTERRUPTED, EXIT_OK, BlockedError
-from zktui.util.text import capitalize_first, sanitize, to_sentence
+from zktui.util.text import sanitize, to_sentence
 
 EXIT_CODES = {
     RestartStatus.DONE: EXIT_OK,
@@ -40,28 +39,26 @@ EXIT_CODES = {
 _EVICTED_VALUES = {EvictionState.EVICTED: True, EvictionState.NOT_EVICTED: False, EvictionState.UNKNOWN: None}
 
 
-async def run_restart(session: Session, request: RestartRequest, options: ChangeOptions, *, plan_only: bool) -> int:
+async def run_restart(session: Session, request: RestartRequest, options: ChangeOptions) -> int:
     """Review and run the restart, and return the exit code. Raises ZktuiError if it cannot start."""
     service = session.restarts
     assert service is not None, "a restart needs a session with an API server"
-    if service.read_only and not plan_only:
+    if service.read_only and not options.plan_only:
         raise BlockedError(service.read_only_reason, "Nothing was changed. To see the review, add --plan.")
 
     await sync_or_warn(session, "the review may be incomplete")
     view = await select_ensemble(session, member="" if request.member == LEADER else request.member)
     review = await service.review(view.ensemble, request, lambda reason: warn(sanitize(to_sentence(reason))))
 
-    can_start = not review.obstacles and not review.unacknowledged
-    if options.output == "text":
-        echo(format_for_stdout(build_restart_preview(review).document))
-    elif plan_only or not can_start:
-        echo_json(build_json_object("RestartPlan", review.ensemble, **_build_plan_fields(review)), indent=2)
-    if plan_only or not can_start:
-        _print_ways_on(review, plan_only=plan_only)
-        return _get_plan_exit_code(review)
+    def print_json(fields: JsonFields) -> None:
+        echo_json(build_json_object("RestartPlan", review.ensemble, **_build_member_fields(review), **fields), indent=2)
 
-    if options.output == "text":
-        echo()
+    is_json = options.output == "json"
+    preview = build_restart_preview(review)
+    exit_code = present_review(preview, plan_only=options.plan_only, print_json=print_json if is_json else None)
+    if exit_code is not None:
+        return exit_code
+
     if not await confirm_change(_build_question(review), options):
         return EXIT_FAILED
     on_progress = build_progress_printer(options)
@@ -80,36 +77,11 @@ def _build_question(review: RestartReview) -> str:
     return sanitize(f"Restart {review.name}{location}?")
 
 
-def _print_ways_on(review: RestartReview, *, plan_only: bool) -> None:
-    """Say how to get past each stop, which the preview leaves to its front end."""
-    lines = [capitalize_first(stop.remedy) for stop in review.unacknowledged if not stop.command]
-    if not plan_only:
-        lines.insert(0, "Nothing was changed.")
-    if lines:
-        warn("\n".join(("", *map(sanitize, lines))))
-
-
-def _get_plan_exit_code(review: RestartReview) -> int:
-    """Return 0 if the restart is clear, 4 if only missing permissions block it, and 3 if anything else does."""
-    if review.is_clear:
-        return EXIT_OK
-    codes = {obstacle.code for obstacle in review.obstacles}
-    return EXIT_FORBIDDEN if codes == {ObstacleCode.FORBIDDEN} else EXIT_BLOCKED
-
-
-def _build_plan_fields(review: RestartReview) -> dict[str, JsonValue]:
+def _build_member_fields(review: RestartReview) -> dict[str, JsonValue]:
     member = review.member
     return {
         "pod": member.pod.name if member is not None else None,
         "role": member.role.value if member is not None else None,
-        "go": review.is_clear,
-        "blockers": [
-            {"message": obstacle.text, "unblock": obstacle.hint or None, "command": obstacle.command}
-            for obstacle in review.obstacles
-        ],
-        "unacknowledged": [stop.code for stop in review.unacknowledged],
-        "findings": [finding_to_json(finding) for finding in review.findings],
-        "gates": [gate_to_json(gate) for gate in review.gates],
     }
 
 

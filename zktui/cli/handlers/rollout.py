@@ -13,14 +13,13 @@ from zktui.cli.handlers.rollout_common import (
     build_progress_printer,
     build_read_error,
     build_result_fields,
-    check_findings,
-    check_obstacles,
     confirm_change,
     get_exit_code,
     require_workloads,
     run_interruptible,
     select_statefulset,
 )
+from zktui.cli.handlers.stop_review import JsonFields, present_review
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.redact_object import redact_object
 from zktui.core.zookeeper.types import Ensemble
@@ -32,12 +31,12 @@ from zktui.operations.rollout.documents import (
 )
 from zktui.operations.rollout.manifest import to_yaml
 from zktui.operations.rollout.member_order import list_outdated
-from zktui.operations.rollout.preconditions import format_rollout_command
+from zktui.operations.rollout.preconditions import format_rollout_command, is_update_open
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.result import RolloutResult, RolloutStatus
 from zktui.operations.rollout.revisions import Revision, list_revisions, select_undo_target
 from zktui.operations.rollout.snapshot import RolloutSnapshot, read_snapshot
-from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest, is_update_open
+from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
 from zktui.operations.rollout.wait import is_ensemble_healthy
 from zktui.safety.journal.event import JsonValue
 from zktui.session import Session
@@ -192,25 +191,33 @@ async def _read_revisions(session: Session, ensemble: Ensemble) -> tuple[Revisio
 
 
 async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequest, update: UpdateRequest) -> int:
-    """Print the planned change, check the gates, ask for confirmation, and run the rolling update."""
+    """Print the planned change and its review, ask for confirmation, and run the rolling update."""
     workloads = require_workloads(session)
     options = request.options
-    plan = await workloads.plan_update(ensemble, update, lambda reason: warn(sanitize(to_sentence(reason))))
+    plan = await workloads.plan_update(
+        ensemble,
+        update,
+        lambda reason: warn(sanitize(to_sentence(reason))),
+        options=options.get_stop_options(),
+        plan_only=options.plan_only,
+    )
     preview = build_update_preview(plan)
-    if not request.is_json:
-        echo(format_for_stdout(preview.document) + ("" if preview.is_view_only else "\n"))
-    if preview.is_view_only:
+    if preview.is_view_only and not options.plan_only:
         if request.is_json:
             _print_result_json(ensemble, RolloutResult(RolloutStatus.DONE, preview.summary, seconds=0.0))
+        else:
+            echo(format_for_stdout(preview.document))
         return EXIT_OK
 
-    if plan.fatal_obstacle is None:
-        check_findings(plan.findings, options.waivers.acknowledged, previewed=not request.is_json)
-    confirmation = await check_obstacles(plan.obstacles, ensemble.name, options.override, quiet=request.is_json)
+    def print_json(fields: JsonFields) -> None:
+        echo_json(build_json_object("RolloutPlan", ensemble, message=preview.summary, **fields), indent=2)
+
+    exit_code = present_review(preview, plan_only=options.plan_only, print_json=print_json if request.is_json else None)
+    if exit_code is not None:
+        return exit_code
+
     if update.action is UpdateAction.PAUSE:  # pausing stops no member, so it needs no confirmation
-        result = await run_interruptible(
-            lambda is_stopped: workloads.execute_update(plan, confirmation, lambda _: None, is_stopped)
-        )
+        result = await run_interruptible(lambda is_stopped: workloads.execute_update(plan, lambda _: None, is_stopped))
         return _report_pause(result, plan, request)
 
     ensemble_name = sanitize(f"{ensemble.namespace}/{ensemble.name}")
@@ -219,12 +226,9 @@ async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequ
     result = await run_interruptible(
         lambda is_stopped: workloads.execute_update(
             plan,
-            confirmation,
             build_progress_printer(options),
             is_stopped,
             timeout=options.timeout,
-            dwell=options.dwell,
-            waivers=options.get_run_waivers(),
         )
     )
 

@@ -1,32 +1,32 @@
-"""The gate checks, prompts and result output shared by the commands that change a workload."""
+"""The options, prompts and result output shared by the commands that change a workload."""
 
 import asyncio
 import signal
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Literal
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Literal, Protocol
 
 from msgspec import Struct
 
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo_prose, warn
 from zktui.cli.handlers.select_ensemble import build_no_ensemble_error, find_ensembles, select_ensemble
+from zktui.cli.handlers.stop_review import build_stop_error
 from zktui.core.advice import command_hints
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.managers import find_operator
 from zktui.core.zookeeper.types import Ensemble
-from zktui.operations.rollout.findings import read_restart_cost
-from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, obstacle_from_reply
+from zktui.operations.rollout.preconditions import build_read_stop
 from zktui.operations.rollout.result import RolloutResult, RolloutStatus
+from zktui.operations.rollout.review import read_restart_cost
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.takeover import Takeover
-from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent, ProgressKind
-from zktui.safety.gates.restart_checks import require_acknowledged
+from zktui.operations.summary import ProgressEvent, ProgressKind
 from zktui.safety.journal.event import JsonValue
 from zktui.safety.model.client_sessions import JSON_KEY
-from zktui.safety.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
-from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.errors import LeaseDeniedError, RunStartError
+from zktui.safety.model.options import DEFAULT_OPTIONS, StopOptions
 from zktui.session import Session
 from zktui.util.document import Styled, TextStyle
 from zktui.util.errors import (
@@ -36,7 +36,6 @@ from zktui.util.errors import (
     EXIT_INTERRUPTED,
     EXIT_OK,
     BlockedError,
-    ConnectionFailedError,
     NoEnsembleError,
     NotPermittedError,
     UsageError,
@@ -46,31 +45,22 @@ from zktui.util.structs import replace
 from zktui.util.text import join_names, sanitize, to_sentence
 
 OutputFormat = Literal["text", "json"]
-ERROR_TYPES: dict[ObstacleCode, type[ZktuiError]] = {
-    ObstacleCode.INVALID_REQUEST: UsageError,
-    ObstacleCode.MISSING: NoEnsembleError,
-    ObstacleCode.FORBIDDEN: NotPermittedError,
-    ObstacleCode.READ_FAILED: ConnectionFailedError,
-}
-"""The error type for each obstacle code. Any other code maps to BlockedError."""
 
 
 class ChangeOptions(Struct, frozen=True):
     """The options of every verb that replaces members."""
 
     yes: bool = False
-    override: str = ""
-    """The StatefulSet's name, given to start the change although a gate is closed."""
+    plan_only: bool = False
     timeout: float = 300.0
     """Seconds to wait for each member."""
-    dwell: float | None = None
     output: OutputFormat = "text"
     verbose: bool = False
-    waivers: Waivers = NO_WAIVERS
+    stop: StopOptions = DEFAULT_OPTIONS
 
-    def get_run_waivers(self) -> Waivers:
-        """Return the waivers for the run, which passes them on to the commands that it suggests."""
-        return replace(self.waivers, unattended=self.yes and not is_interactive())
+    def get_stop_options(self) -> StopOptions:
+        """Return the options for the review. A suggested command gets --yes only where it could not ask either."""
+        return replace(self.stop, yes=self.yes and not is_interactive())
 
 
 def require_workloads(session: Session) -> RolloutService:
@@ -134,60 +124,7 @@ async def read_ensemble(session: Session, namespace: str, name: str) -> Ensemble
 
 def build_read_error(reply: Rejection | NoResponse, subject: str) -> ZktuiError:
     """Return the error to raise for a failed read of `subject`."""
-    return build_obstacle_error(obstacle_from_reply(reply, subject))
-
-
-def build_obstacle_error(obstacle: Obstacle) -> ZktuiError:
-    """Return the error, with its exit code, for an obstacle that cannot be overridden."""
-    text = f"{sanitize(obstacle.text)}. Nothing was changed."
-    hint = obstacle.hint if obstacle.command is None else f"{obstacle.hint} {obstacle.command}"
-    return ERROR_TYPES.get(obstacle.code, BlockedError)(text, sanitize(hint))
-
-
-def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str], *, previewed: bool = False) -> None:
-    """Print the acknowledged stops, and the warnings unless the preview has shown them.
-
-    Raises BlockedError for a stop that was not acknowledged.
-    """
-    try:
-        require_acknowledged(findings, acknowledged)
-    except UnacknowledgedFindingError as error:
-        raise BlockedError(f"{sanitize(error.message)} Nothing was changed.", sanitize(error.hint)) from error
-
-    for finding in findings:
-        if finding.needs_acknowledgment:
-            warn(sanitize(f"Acknowledged: {to_sentence(finding.text)}"))
-        elif not previewed:
-            label = "Note" if finding.level is FindingLevel.INFO else "Warning"
-            remedy = f" {finding.remedy}" if finding.command else ""
-            warn(sanitize(f"{label}: {to_sentence(finding.text)}{remedy}"))
-
-
-async def check_obstacles(obstacles: Sequence[Obstacle], name: str, override: str, *, quiet: bool = False) -> str:
-    """Return "" if there are no obstacles, or `name` if the user overrides them. Otherwise raise ZktuiError."""
-    if override and override != name:
-        raise UsageError(
-            f"--override {sanitize(override)} does not match the StatefulSet's name.",
-            f"Nothing was changed. Use --override {name}",
-        )
-    if not obstacles:
-        return ""
-    fatal = next((obstacle for obstacle in obstacles if obstacle.is_fatal), None)
-    if fatal is not None:
-        raise build_obstacle_error(fatal)
-
-    reasons = sanitize(" ".join(to_sentence(obstacle.text) for obstacle in obstacles))
-    hints = "".join(f"{sanitize(obstacle.hint)}\n" for obstacle in obstacles if obstacle.hint)  # may end in a command
-    if override == name:
-        warn(f"Overridden: {reasons}")
-        return name
-    if is_interactive() and not quiet:
-        echo_prose(f"Type {sanitize(name)} to override the problems above: ")
-        if (await read_line() or "").strip() == name:
-            return name
-    raise BlockedError(
-        f"Blocked: {reasons} Nothing was changed.", f"{hints}To accept the risk, add --override {sanitize(name)}"
-    )
+    return build_stop_error(build_read_stop(reply, subject))
 
 
 async def confirm_change(question: str, options: ChangeOptions) -> bool:
@@ -236,7 +173,7 @@ def build_progress_printer(options: ChangeOptions) -> Callable[[ProgressEvent], 
             if event.kind is ProgressKind.WARNING:
                 warn(sanitize(event.text))
         elif event.kind is ProgressKind.WAIT:
-            printer.show_wait([event.text], event.member, LONG_WAIT + (options.dwell or 0.0))
+            printer.show_wait([event.text], event.member, LONG_WAIT + (options.stop.dwell or 0.0))
         elif options.verbose or event.kind is not ProgressKind.DETAIL:
             style = TextStyle.WARNING if event.kind is ProgressKind.WARNING else TextStyle.PLAIN
             printer.print_line(event.timestamp, Styled(event.text, style))
@@ -278,6 +215,13 @@ def _build_takeover_fields(takeover: Takeover) -> dict[str, JsonValue]:
     }
 
 
-def build_json_object(kind: str, ensemble: Ensemble, **fields: JsonValue) -> dict[str, JsonValue]:
+class NamedObject(Protocol):
+    @property
+    def namespace(self) -> str: ...
+    @property
+    def name(self) -> str: ...
+
+
+def build_json_object(kind: str, ensemble: NamedObject, **fields: JsonValue) -> dict[str, JsonValue]:
     identity: Mapping[str, JsonValue] = {"namespace": ensemble.namespace, "name": ensemble.name}
     return {"apiVersion": "zktui/v1", "kind": kind, **identity, **fields}

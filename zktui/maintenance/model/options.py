@@ -374,7 +374,7 @@ OPTION_SPECS = (
     ),
     OptionSpec("probe", OptionKind.SWITCH, "measure client interruptions"),
     OptionSpec("probe_writes", OptionKind.SWITCH, "also measure writes, using temporary ephemeral znodes"),
-    OptionSpec("accept_outage", OptionKind.SWITCH, "allow evictions that lose quorum, as with 1 or 2 voters"),
+    OptionSpec("accept_outage", OptionKind.SWITCH, "allow an unavoidable loss of quorum, as with 1 or 2 voters"),
     OptionSpec(
         "spare",
         OptionKind.VOTERS,

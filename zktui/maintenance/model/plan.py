@@ -12,14 +12,13 @@ from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.options import CheckPhase, HoldKind, NodeCheck, Options
 from zktui.safety.model.client_impact import ClientImpact
 from zktui.safety.model.finding import (
+    GATE_CLOSED_CODE,
     Finding,
     FindingLevel,
 )
 from zktui.safety.model.placement import PlannedMember
 from zktui.util.text import format_count
 
-GATE_CLOSED_CODE = "gate-closed"
-"""The code of the finding that a run would have to wait before evicting its first member."""
 CONTROL_PLANE_WAIT_CODE = "control-plane-not-ready"
 
 

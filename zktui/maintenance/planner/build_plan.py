@@ -20,31 +20,32 @@ from zktui.maintenance.planner.members_first import explain_members_first
 from zktui.maintenance.planner.node_order import count_elections, describe_order_reason, order_nodes
 from zktui.maintenance.planner.pdb_deadlock import find_deadlocks, find_preemptions
 from zktui.maintenance.planner.pending_members import explain_pending, explain_shared_wait
+from zktui.maintenance.planner.preflight import (
+    check_autoscalers,
+    check_lease,
+    check_member,
+    check_member_data,
+    check_termination,
+)
 from zktui.maintenance.planner.simulation import SimulatedMove, Simulation
 from zktui.maintenance.rules.drain_filters import DrainSelection, classify_pods
 from zktui.maintenance.state.next_steps import UNCORDON_CONDITION
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.safety.gates.data_loss import can_leave_host_path, find_volatile_data, is_on_host_path, is_only_copy
 from zktui.safety.gates.down_ensembles import find_down_stop, is_ensemble_down, is_stopped_without_quorum
-from zktui.safety.gates.evaluate import GateInput, evaluate_gates
+from zktui.safety.gates.evaluate import evaluate_gates
 from zktui.safety.gates.foreign_disruptions import list_waived_nodes
 from zktui.safety.gates.outlook import is_replacement_awaited
 from zktui.safety.gates.repairs import build_out_of_service_action
+from zktui.safety.gates.request import GateInput
 from zktui.safety.gates.schedulable import LandingInput
 from zktui.safety.model.finding import Finding, FindingLevel
 from zktui.safety.model.gate import Gate
 from zktui.safety.model.placement import PlannedMember
 from zktui.safety.model.unknown_servers import UNKNOWN_SERVER_CODE
+from zktui.safety.model.ways import Way
 from zktui.safety.review.clients import assess_client_impact, check_sessions, find_shortest_session_timeout
-from zktui.safety.review.preflight import (
-    check_autoscalers,
-    check_ensemble,
-    check_lease,
-    check_member,
-    check_member_data,
-    check_permissions,
-    check_termination,
-)
+from zktui.safety.review.ensemble import check_ensemble, check_permissions
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.safety.snapshot.scheduling.scheduling_state import SchedulingState, build_scheduling_state
 from zktui.util.natsort import natural_sort_key
@@ -150,9 +151,9 @@ def _check_cluster(
         leaving = [pod for pod in members if ensemble.owns(pod)]
         if stop := find_down_stop(snapshot, ensemble, leaving, options.acknowledged):
             yield stop
-            yield from check_lease(snapshot, ensemble.namespace)
         else:
-            yield from check_ensemble(snapshot, ensemble, options, selections.keys(), has_moves=bool(leaving))
+            yield from check_ensemble(snapshot, ensemble, Way.DRAIN, leaving, options, selections.keys())
+        yield from check_lease(snapshot, ensemble.namespace)
     yield from check_autoscalers(snapshot, ensembles)
 
 
@@ -293,8 +294,8 @@ class _NodePlanBuilder:
         findings = list(verdict.findings) if verdict is not None else []
         is_stopped = is_stopped_without_quorum(self.snapshot, ensemble, pod)
         if not is_stopped:
-            findings += check_member(self.snapshot, ensemble, member, self.options)
-        findings += check_member_data(self.snapshot, ensemble, pod, self.options, is_drain=True)
+            findings += check_member(self.snapshot, ensemble, member)
+        findings += check_member_data(self.snapshot, ensemble, pod, self.options)
         if not is_stopped:
             findings += self._check_placement(name, move)
 

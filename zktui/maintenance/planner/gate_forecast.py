@@ -5,25 +5,27 @@ what the run itself will have done by then: it holds the Lease, and the members 
 unless they were crash-looping.
 """
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Sequence
 
-from zktui.core.kube.objects import DisruptionBudget, Lease, Pod
+from zktui.core.kube.objects import Lease, Pod
 from zktui.core.kube.pdb import find_pod_budgets
-from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode, VoterView
+from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.options import Options
-from zktui.maintenance.model.plan import GATE_CLOSED_CODE, DrainAction, NodePlan
+from zktui.maintenance.model.plan import DrainAction, NodePlan
 from zktui.maintenance.model.single_pod_budgets import MEMBER_NEEDS_NODE_CODE
 from zktui.maintenance.planner.members_first import list_pods_after_members
 from zktui.maintenance.rules.drain_filters import BUDGET_WAITS_CODE
 from zktui.safety.gates.down_ensembles import is_crashed
-from zktui.safety.gates.evaluate import GateInput, evaluate_gates
+from zktui.safety.gates.evaluate import evaluate_gates
 from zktui.safety.gates.foreign_disruptions import find_foreign_disruptions, format_terminating_code, list_waived_nodes
+from zktui.safety.gates.request import GateInput
 from zktui.safety.gates.restart_checks import RESTART_CODES
 from zktui.safety.gates.schedulable import LandingInput
-from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.finding import GATE_CLOSED_CODE, Finding, FindingLevel
 from zktui.safety.model.gate import Gate, GateName
 from zktui.safety.model.object_names import LEASE_NAME
 from zktui.safety.model.placement import PlannedMember
+from zktui.safety.review.forecast import assume_recovered
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.util.structs import replace
 
@@ -51,7 +53,7 @@ def find_closed_gate(
     for node in nodes:
         node_snapshot = replace(snapshot, target_nodes={node.name: snapshot.target_nodes[node.name]})
         wait = (
-            _find_disruption(_assume_recovered(node_snapshot, ensembles, moved), node, ensembles, waived)
+            _find_disruption(_assume_moved(node_snapshot, ensembles, moved), node, ensembles, waived)
             or _find_blocked_pod(snapshot, node, options, recovering)
             or _find_stranded_member(node)
             or _evict_members(node_snapshot, node, ensembles, options, moved, waived)
@@ -124,7 +126,7 @@ def _evict_members(
     leaving = {member.pod.uid for member in node.members} & terminating
 
     while remaining:
-        current = _assume_recovered(snapshot, ensembles, moved | leaving)
+        current = _assume_moved(snapshot, ensembles, moved | leaving)
         closed = [
             _find_closed_member_gate(current, by_key[member.ensemble], member, node.name, options, waived)
             for member in remaining
@@ -184,21 +186,8 @@ def _assume_leases(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> 
     return replace(snapshot, leases=leases)
 
 
-def _assume_recovered(
-    snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], moved: Collection[str]
-) -> ClusterSnapshot:
-    """Assume that the moved members are healthy on other nodes, and that minReadySeconds has passed."""
-    moved = set(moved) - _list_stopped(snapshot, ensembles)
-    moved_pods = [pod for pod in snapshot.list_member_pods(ensembles) if pod.uid in moved]
-    configs = {key: replace(read, value=_recover_config(read.value, moved)) for key, read in snapshot.configs.items()}
-    return replace(
-        snapshot,
-        pods=_change_objects(snapshot.pods, lambda pod: _recover_pod(pod, moved)),
-        reports={uid: _recover_report(report, moved, snapshot.at) for uid, report in snapshot.reports.items()},
-        configs=configs,
-        budgets=_change_objects(snapshot.budgets, lambda budget: _recover_budget(budget, moved_pods)),
-        statefulsets=_change_objects(snapshot.statefulsets, lambda owner: replace(owner, min_ready_seconds=0)),
-    )
+def _assume_moved(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], moved: set[str]) -> ClusterSnapshot:
+    return assume_recovered(snapshot, ensembles, moved - _list_stopped(snapshot, ensembles))
 
 
 def _list_stopped(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> set[str]:
@@ -209,44 +198,3 @@ def _list_stopped(snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> s
         for member in snapshot.list_members(ensemble)
         if is_crashed(snapshot, ensemble, member)
     }
-
-
-def _change_objects[K, T](
-    lists: Mapping[K, Observation[tuple[T, ...]]], change: Callable[[T], T]
-) -> dict[K, Observation[tuple[T, ...]]]:
-    """Apply the change to every listed object. A failed read stays as it is."""
-    changed = dict(lists)
-    for key, read in lists.items():
-        if read.value is not None:
-            changed[key] = replace(read, value=tuple(map(change, read.value)))
-    return changed
-
-
-def _recover_pod(pod: Pod, moved: Collection[str]) -> Pod:
-    if pod.uid not in moved:
-        return pod
-    return replace(pod, node="", phase="Running", ready=True, deleting_since=None, disruption_target="")
-
-
-def _recover_report(report: MemberReport, moved: Collection[str], now: float) -> MemberReport:
-    if report.pod.uid in moved:
-        return MemberReport(report.pod, now, report.mode if report.has_serving_role else ServerMode.FOLLOWER)
-    if moved and report.detail is not None:  # A leader's count of synced followers predates the moves.
-        return replace(report, detail=replace(report.detail, synced_followers=None))
-    return report
-
-
-def _recover_config(config: EnsembleConfig | None, moved: Collection[str]) -> EnsembleConfig | None:
-    """Give the moved members the current membership, which a restarted server reads."""
-    if config is None or config.voter_views is None:
-        return config
-    new_views = dict.fromkeys(moved, VoterView(config.servers, config.source))
-    return replace(config, voter_views={**config.voter_views, **new_views})
-
-
-def _recover_budget(budget: DisruptionBudget, moved: Sequence[Pod]) -> DisruptionBudget:
-    recovered = sum(budget.covers(pod) and (pod.is_terminating or not pod.ready) for pod in moved)
-    if not recovered:
-        return budget
-    healthy = budget.current_healthy + recovered
-    return replace(budget, current_healthy=healthy, disruptions_allowed=max(0, healthy - budget.desired_healthy))

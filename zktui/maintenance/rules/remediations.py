@@ -111,7 +111,7 @@ def find_member(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ense
 def _plan_discard(
     action: Action, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], now: float, acknowledged: Collection[str]
 ) -> tuple[Remediation, ...]:
-    """Plan the deletion of a member's PVCs and pod. The caller must also check `evaluate_shared_gates`."""
+    """Plan the deletion of a member's PVCs and pod. The caller must also check the gates for `Way.VOLUME`."""
     ensemble, pod = find_member(action.target, snapshot, ensembles)
     claims = find_stranded_claims(pod, snapshot)
     if not claims:

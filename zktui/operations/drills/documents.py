@@ -1,10 +1,16 @@
 """The previews and results of drills."""
 
-from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
+from zktui.operations.drills.model import DRILL_CODE, ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.operations.drills.storage_recovery import INSTRUCTIONS_FILE, DrillRecovery
-from zktui.operations.summary import Obstacle, ObstacleCode, OperationPreview, OperationResult, build_gate_paragraph
+from zktui.operations.summary import (
+    OperationPreview,
+    OperationResult,
+    build_checks_section,
+    build_read_only_stop,
+)
 from zktui.safety.journal.event import JournalEvent
-from zktui.safety.model.gate import GateStatus
+from zktui.safety.model.finding import Finding
+from zktui.safety.model.review import NO_REVIEW, Review
 from zktui.util.document import BULLET, FAILED, Command, Fields, Paragraph, build_section
 from zktui.util.text import format_count, format_duration, join_names, to_sentence
 
@@ -16,11 +22,6 @@ def format_event(event: JournalEvent) -> str:
 
 
 def build_process_preview(review: ProcessReview, read_only_reason: str = "") -> OperationPreview:
-    obstacles = (
-        *(Obstacle(ObstacleCode.DRILL_BLOCKED, reason) for reason in review.blockers),
-        *(Obstacle(ObstacleCode.DRILL_BLOCKED, gate.summary, gate.remedy) for gate in review.blocked_gates),
-        *_list_read_only_obstacles(read_only_reason),
-    )
     steps: list[str] = []
     if review.process is not None:
         steps.append(f"Send SIGTERM to process {review.process.pid} ({review.process.program}).")
@@ -30,13 +31,10 @@ def build_process_preview(review: ProcessReview, read_only_reason: str = "") -> 
         summary=f"Kills the ZooKeeper process in pod {review.ensemble.namespace}/{review.member}.{role}",
         details=(
             build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
-            build_section("Checks", map(build_gate_paragraph, review.gates)),
+            build_checks_section(review.safety),
         ),
-        obstacles=obstacles,
-        findings=review.findings,
+        review=_add_read_only_stop(review.safety, read_only_reason),
         confirmation=review.confirmation,
-        can_start=not obstacles,
-        waiting_checks=len(review.waiting_gates),
     )
 
 
@@ -64,10 +62,6 @@ def build_process_result(outcome: ProcessOutcome) -> OperationResult:
 
 
 def build_storage_preview(review: StorageReview, read_only_reason: str = "") -> OperationPreview:
-    obstacles = (
-        *(Obstacle(ObstacleCode.DRILL_BLOCKED, text) for text in review.blockers),
-        *_list_read_only_obstacles(read_only_reason),
-    )
     effect = "Its pods keep running." if review.orphan else "All members stop at once, which causes an outage."
     cascade = "orphan" if review.orphan else "background"
     steps = (
@@ -81,19 +75,16 @@ def build_storage_preview(review: StorageReview, read_only_reason: str = "") -> 
             build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
             build_section("Notes", (Paragraph(to_sentence(remark), BULLET) for remark in review.remarks)),
         ),
-        obstacles=obstacles,
-        findings=review.findings,
+        review=_add_read_only_stop(review.safety, read_only_reason),
         confirmation=review.confirmation,
-        can_start=not obstacles,
-        waiting_checks=len({gate.name for gate in review.gates if gate.status is GateStatus.WAITING}),
     )
 
 
 def build_finish_preview(drill: DrillRecovery, read_only_reason: str = "") -> OperationPreview:
-    obstacles = _list_read_only_obstacles(read_only_reason)
+    review = _add_read_only_stop(NO_REVIEW, read_only_reason)
     if drill.is_running:
-        running = "The drill is still running on this machine"
-        obstacles = (Obstacle(ObstacleCode.DRILL_BLOCKED, running, "Wait for it to end."), *obstacles)
+        running = Finding.to_block(DRILL_CODE, "The drill is still running on this machine", "Wait for it to end.")
+        review = review.add((running,))
     steps = (
         "Recreate the StatefulSet from the saved manifest if it is missing.",
         f"Read the test znode {drill.path} from every member, then delete it.",
@@ -104,8 +95,7 @@ def build_finish_preview(drill: DrillRecovery, read_only_reason: str = "") -> Op
             build_section("Steps", (Paragraph(step, BULLET) for step in steps)),
             build_section("Equivalent commands", map(Command, drill.format_manual_commands())),
         ),
-        obstacles,
-        can_start=not obstacles,
+        review,
     )
 
 
@@ -135,8 +125,8 @@ def build_storage_result(outcome: StorageOutcome) -> OperationResult:
     return OperationResult(outcome.succeeded, text, details)
 
 
-def _list_read_only_obstacles(reason: str) -> tuple[Obstacle, ...]:
-    return (Obstacle(ObstacleCode.READ_ONLY, reason),) if reason else ()
+def _add_read_only_stop(review: Review, reason: str) -> Review:
+    return review.add((build_read_only_stop(reason),)) if reason else review
 
 
 def _list_times(*milestones: tuple[str, float | None]) -> tuple[tuple[str, str], ...]:

@@ -1,37 +1,30 @@
 """The process drill, which kills one member's server and monitors it until it rejoins.
 
-It implements the tutorial's "Handling process failure". The maintenance gates that apply to a process must pass first:
-there is a quorum without the member, the other members are stable, and no update or other disruption is in progress.
-The PDB and Schedulable gates do not apply, because the pod stays and the kubelet restarts the container (restartPolicy
-Always).
+It implements the tutorial's "Handling process failure". The pod stays, and the kubelet restarts the container.
 """
 
-from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
-from zktui.core.advice import command_hints
-from zktui.core.interfaces import Rejection, Success, failure_reason
+from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.processes import PROCESSES_COMMAND, Process, filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble, ServerMode
-from zktui.operations.drills.findings import check_latest_poll, review_restarts
-from zktui.operations.drills.model import DrillClients, DrillEventCallback, ProcessOutcome, ProcessReview
+from zktui.operations.drills.model import DRILL_CODE, DrillClients, DrillEventCallback, ProcessOutcome, ProcessReview
 from zktui.operations.drills.restart_watch import RestartWatcher
-from zktui.safety.gates.no_rollout import check_node_ready
-from zktui.safety.gates.restart_checks import require_acknowledged
-from zktui.safety.gates.rollout_in_progress import describe_active_update
 from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.safety.journal.file import JOURNAL_ERROR_HINT, FileJournal, JournalError
 from zktui.safety.lease.holder import OperationKind, format_holder, generate_run_id
-from zktui.safety.lease.lock import LeaseLock, lease_conflict_reason
+from zktui.safety.lease.lock import LeaseLock, list_namespaces
 from zktui.safety.model.errors import RunStartError
-from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.model.finding import PERMISSION_CODE, Finding
+from zktui.safety.model.options import StopOptions
+from zktui.safety.model.review import Review
+from zktui.safety.model.ways import Way
 from zktui.safety.monitor.member_monitor import MemberMonitor, create_monitor
-from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.safety.snapshot.dependencies import Restart
-from zktui.safety.snapshot.recreation import describe_update_in_progress
+from zktui.safety.review.last_check import judge_again, wait_until_clear
+from zktui.safety.review.request import StopRequest
+from zktui.safety.review.reviewer import StopReviewer
 from zktui.safety.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
@@ -39,97 +32,55 @@ from zktui.util.text import format_duration
 COMMAND_TIMEOUT = 5.0
 
 
-async def review_process_drill(clients: DrillClients, ensemble: Ensemble, member: str) -> ProcessReview:
-    """Evaluate the gates and the findings from fresh reads. This changes nothing and never raises.
-
-    If another holder has the Lease, it is observed until it is known whether that holder is active.
-    """
-    conflict = await lease_conflict_reason(
-        clients.cluster, clients.clock, ensemble.namespace, observations=clients.lease_observations
-    )
-    monitor = create_monitor(clients, ensemble)
-    review = await _evaluate(clients, monitor, member, lease=None)
-
-    remedy = f"For details: {command_hints.format_zktui('where')}"
-    lease_gate = Gate(GateName.ALONE, GateStatus.BLOCKED, conflict, clients.clock.now(), remedy=remedy)
-    gates = tuple(lease_gate if conflict and gate.name is GateName.ALONE else gate for gate in review.gates)
-
-    findings = await review_restarts(clients, monitor, (review.pod,), Restart.CONTAINER) if review.pod else ()
-    return replace(review, gates=gates, findings=findings)
-
-
-async def _evaluate(
-    clients: DrillClients, monitor: MemberMonitor, member: str, lease: LeaseLock | None
+async def review_process_drill(
+    clients: DrillClients, ensemble: Ensemble, member: str, options: StopOptions
 ) -> ProcessReview:
-    # An exec can take a second or two, so a snapshot that is read concurrently would already be too old.
-    process = await _find_server_process(clients, monitor.ensemble, member)
-    snapshot = await monitor.poll(storage_max_age=STORAGE_MAX_AGE, moving_nodes=frozenset())
-    ensemble = monitor.ensemble
+    """Review the drill from fresh reads. This changes nothing and never raises."""
+    reviewer = StopReviewer(clients, ensemble, read_only=clients.read_only)
+    monitor = reviewer.monitor
+    request = StopRequest(Way.SIGNAL, options)
+    await reviewer.read()
+
     pod = monitor.find_pod(member)
     if pod is None:
-        reason = snapshot.pods[ensemble.key].reason or f"Pod {member} not found in {ensemble.name}"
-        return ProcessReview(
-            ensemble=ensemble, member=member, pod=None, is_leader=False, gates=(), process=None, blockers=(reason,)
-        )
+        failure = reviewer.find_read_failure()
+        text = f"Pod {member} not found in {ensemble.name}"
+        safety = reviewer.refuse(request, failure) if failure else reviewer.refuse_member(request, text)
+        return ProcessReview(monitor.ensemble, member, pod=None, is_leader=False, process=None, safety=safety)
 
-    report = snapshot.reports.get(pod.uid)
-    quorum, *others = monitor.evaluate_gates(pod, None, lease, restart=Restart.CONTAINER)
+    process = await _find_server_process(clients, monitor.ensemble, pod)
+    return _build_review(monitor, pod, process, await reviewer.review(request, [pod]))
+
+
+def _build_review(monitor: MemberMonitor, pod: Pod, process: Process | Finding, safety: Review) -> ProcessReview:
+    report = monitor.snapshot.reports.get(pod.uid)
     return ProcessReview(
-        ensemble=ensemble,
-        member=member,
+        ensemble=monitor.ensemble,
+        member=pod.name,
         pod=pod,
         is_leader=report is not None and report.mode is ServerMode.LEADER,
-        gates=(quorum, _check_no_rollout(snapshot, ensemble, pod, clients.clock.now()), *others),
         process=process if isinstance(process, Process) else None,
-        blockers=() if isinstance(process, Process) else (process,),
-        findings=check_latest_poll(monitor, (pod,), Restart.CONTAINER),
+        safety=safety if isinstance(process, Process) else safety.add((process,)),
     )
 
 
-async def _find_server_process(clients: DrillClients, ensemble: Ensemble, member: str) -> Process | str:
-    """Return the only server process in the member's container, or the reason why it is unknown."""
-    pod_reply = await clients.cluster.get_pod(ensemble.namespace, member)
-    if not isinstance(pod_reply, Success):
-        return f"Cannot read pod {member}: {failure_reason(pod_reply)}"
+async def _find_server_process(clients: DrillClients, ensemble: Ensemble, pod: Pod) -> Process | Finding:
+    """Return the only server process in the member's container, or the stop that says why it is unknown."""
+    container = ensemble.get_owner_group(pod).container
+    reply = await clients.executor.run(pod.key, container, PROCESSES_COMMAND, timeout=COMMAND_TIMEOUT)
+    if not isinstance(reply, Success):
+        is_denied = isinstance(reply, Rejection) and reply.is_forbidden
+        reason = reply.message if isinstance(reply, Rejection) else reply.error
+        code = PERMISSION_CODE if is_denied else DRILL_CODE
+        return Finding.to_block(code, f"Cannot list the processes in {pod.name}: {reason}")
+    if reply.value.exit_code != 0:
+        error = reply.value.stderr.strip() or "no output"
+        return Finding.to_block(DRILL_CODE, f"Cannot list the processes in {pod.name}: {error}")
 
-    container = ensemble.get_owner_group(pod_reply.value).container
-    exec_reply = await clients.executor.run(pod_reply.value.key, container, PROCESSES_COMMAND, timeout=COMMAND_TIMEOUT)
-    if not isinstance(exec_reply, Success):
-        reason = exec_reply.message if isinstance(exec_reply, Rejection) else exec_reply.error
-        return f"Cannot list the processes in {member}: {reason}"
-    if exec_reply.value.exit_code != 0:
-        error = exec_reply.value.stderr.strip() or "no output"
-        return f"Cannot list the processes in {member}: {error}"
-
-    servers = filter_server_processes(parse_processes(exec_reply.value.stdout))
+    servers = filter_server_processes(parse_processes(reply.value.stdout))
     if len(servers) != 1:
-        return f"Expected 1 ZooKeeper process in {member}, found {len(servers)}"
+        return Finding.to_block(DRILL_CODE, f"Expected 1 ZooKeeper process in {pod.name}, found {len(servers)}")
     return servers[0]
-
-
-def _check_no_rollout(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> Gate:
-    """Check that the kubelet can restart the server and that no update, which would delete members, is in progress."""
-    node_gate = check_node_ready(snapshot, pod)
-    if node_gate is not None:
-        return node_gate
-
-    for group in ensemble.parts:
-        pods = [candidate for candidate in snapshot.get_member_pods(ensemble) if group.owns(candidate)]
-        if group.controller is not None:
-            reason = describe_update_in_progress(group, pods)
-            at = snapshot.at
-        else:
-            observation = snapshot.get_statefulset(group)
-            at = observation.at
-            if observation.value is None or not observation.is_fresh(now):
-                reason = observation.reason or "StatefulSet data is stale"
-            else:
-                reason = describe_active_update(observation.value, pods)
-        if reason:
-            return Gate(GateName.NO_ROLLOUT, GateStatus.WAITING, reason, at)
-
-    evidence = f"none in progress; {pod.node} is Ready"
-    return Gate(GateName.NO_ROLLOUT, GateStatus.OK, evidence, snapshot.at)
 
 
 class ProcessDrill:
@@ -142,16 +93,14 @@ class ProcessDrill:
         state_dir: Path,
         holder: str,
         on_event: DrillEventCallback,
-        acknowledged: frozenset[str],
     ) -> None:
         """Create the drill and its journal. Raises `RunStartError` if the journal cannot be created."""
         self._clients = clients
         self._ensemble = review.ensemble
         self._member = review.member
         self._review = review
-        self._acknowledged = acknowledged
         self._monitor = create_monitor(clients, review.ensemble)
-        self._monitor.compares_data = DATA_DIFFERS not in acknowledged
+        self._monitor.compares_data = review.safety.options.compares_data
 
         drill_id = generate_run_id(clients.clock.timestamp())
         try:
@@ -160,14 +109,17 @@ class ProcessDrill:
             raise RunStartError(str(error), JOURNAL_ERROR_HINT) from error
 
         identity = format_holder(holder, OperationKind.DRILL, drill_id)
-        self._lease = LeaseLock(
-            cluster=clients.cluster,
-            clock=clients.clock,
-            namespace=review.ensemble.namespace,
-            holder=identity,
-            on_progress=lambda reason: self._emit(JournalKind.WAIT, reason),
-            observations=clients.lease_observations,
-        )
+        self._locks = [
+            LeaseLock(
+                cluster=clients.cluster,
+                clock=clients.clock,
+                namespace=namespace,
+                holder=identity,
+                on_progress=lambda reason: self._emit(JournalKind.WAIT, reason),
+                observations=clients.lease_observations,
+            )
+            for namespace in list_namespaces(review.ensemble)
+        ]
         self._on_event = on_event
         self._committed = False
 
@@ -175,11 +127,13 @@ class ProcessDrill:
         """Run the drill. Raises `RunStartError` only if nothing was changed."""
         try:
             self._emit(JournalKind.DRILL, f"Process drill on {self._ensemble.namespace}/{self._member} started")
-            await self._lease.acquire()
             try:
+                for lock in self._locks:
+                    await lock.acquire()
                 return await self._kill_and_monitor()
             finally:
-                await self._lease.release()
+                for lock in self._locks:
+                    await lock.release()
         except RunStartError as error:
             self._emit(JournalKind.REFUSED, error.message)
             raise
@@ -206,11 +160,9 @@ class ProcessDrill:
         )
         await watcher.read_baseline()
 
-        review = await self._wait_for_gates()
+        review = await self._wait_for_gates(pod)
         process = review.process
         assert process is not None, "a review that can start has a server process"
-        if review.pod is None or review.pod.uid != pod.uid:
-            raise RunStartError(f"Pod {pod.name} was replaced after the preview.", "Nothing was changed.")
 
         self._emit(
             JournalKind.KILL, f"Sending SIGTERM to process {process.pid} ({process.program}) in {pod.name}", uid=pod.uid
@@ -253,24 +205,35 @@ class ProcessDrill:
 
     async def _renew_lease(self) -> None:
         """Renew the Lease. If it was lost, only record that, because a killed server is monitored until it rejoins."""
-        if self._lease.lease is not None:
+        for lock in self._locks:
+            if lock.lease is None:
+                continue
             try:
-                await self._lease.renew()
+                await lock.renew()
             except RunStartError as error:
                 self._emit(JournalKind.NOTE, error.message)
 
-    async def _wait_for_gates(self) -> ProcessReview:
+    async def _wait_for_gates(self, pod: Pod) -> ProcessReview:
         """Wait until every gate is open, and return the review from that moment. Raises `RunStartError`."""
+        monitor = self._monitor
+        request = StopRequest(Way.SIGNAL, self._review.safety.options)
+        accepted = self._review.safety.accepted_disruptions
 
-        async def read_gates() -> Sequence[Gate]:
-            review = await _evaluate(self._clients, self._monitor, self._member, self._lease)
-            self._review = review
-            if review.blockers:
-                raise RunStartError(f"Cannot start the drill. {review.blockers[0]}.", "Nothing was changed.")
-            require_acknowledged(review.findings, self._acknowledged)
-            return review.gates
+        async def read_review() -> Review:
+            # An exec can take a second or two, so a snapshot that is read concurrently would already be too old.
+            process = await _find_server_process(self._clients, monitor.ensemble, pod)
+            snapshot = await monitor.poll_for_stop(Way.SIGNAL, [pod], request.options, storage_max_age=STORAGE_MAX_AGE)
+            member = monitor.find_member(pod.uid)
+            if member is None:
+                reason = snapshot.pods[monitor.ensemble.key].reason or f"Pod {pod.name} was replaced after the preview"
+                raise RunStartError(f"{reason}.", "Nothing was changed.")
 
-        gates = await self._monitor.wait_for_gates(self._lease, read_gates, partial(self._emit, JournalKind.WAIT))
-        for gate in gates:
+            safety = judge_again(monitor, request, [member.pod], self._locks, accepted)
+            self._review = _build_review(monitor, member.pod, process, safety)
+            return self._review.safety
+
+        on_wait = partial(self._emit, JournalKind.WAIT)
+        safety = await wait_until_clear(monitor, self._clients.clock, self._locks, read_review, on_wait)
+        for gate in safety.gates:
             self._emit(JournalKind.GATE, gate.summary)
         return self._review

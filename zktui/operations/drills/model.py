@@ -12,8 +12,10 @@ from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
 from zktui.safety.journal.event import JournalEvent
 from zktui.safety.lease.holder import LeaseObservations
-from zktui.safety.model.finding import Finding
-from zktui.safety.model.gate import Gate, GateStatus
+from zktui.safety.model.review import Review
+
+DRILL_CODE = "drill"
+"""The code of what a drill needs besides the safety review."""
 
 DrillEventCallback = Callable[[JournalEvent], None]
 """A callback that receives each event of a drill after it is written to the journal."""
@@ -41,27 +43,9 @@ class ProcessReview(Struct, frozen=True):
     member: str
     pod: Pod | None
     is_leader: bool
-    gates: tuple[Gate, ...]
     process: Process | None
     """The server process in the member's container."""
-    blockers: tuple[str, ...] = ()
-    """The reasons why the drill cannot run, regardless of the gates."""
-    findings: tuple[Finding, ...] = ()
-    """Warnings, and blocking findings that must be acknowledged by their codes."""
-
-    @property
-    def waiting_gates(self) -> tuple[Gate, ...]:
-        """The gates that may open without intervention."""
-        return tuple(gate for gate in self.gates if gate.status is GateStatus.WAITING)
-
-    @property
-    def blocked_gates(self) -> tuple[Gate, ...]:
-        return tuple(gate for gate in self.gates if gate.status is GateStatus.BLOCKED)
-
-    @property
-    def can_start(self) -> bool:
-        """Whether the drill can start. It then waits for the `waiting_gates`."""
-        return not self.blockers and not self.blocked_gates
+    safety: Review
 
     @property
     def confirmation(self) -> str:
@@ -106,18 +90,10 @@ class StorageReview(Struct, frozen=True):
     """Whether the pods remain (`--cascade=orphan`). Otherwise all members stop at once, which is an outage."""
     document: Unstructured | None
     """The StatefulSet as the API server returns it."""
+    safety: Review
     pods: tuple[Pod, ...] = ()
-    blockers: tuple[str, ...] = ()
     remarks: tuple[str, ...] = ()
     """Notes that the user should read before confirming."""
-    findings: tuple[Finding, ...] = ()
-    """Warnings, and blocking findings that must be acknowledged by their codes."""
-    gates: tuple[Gate, ...] = ()
-    """The shared gates that apply, for every member. The blocked ones also appear in `blockers`."""
-
-    @property
-    def can_start(self) -> bool:
-        return not self.blockers
 
     @property
     def confirmation(self) -> str:

@@ -1,7 +1,6 @@
 """Runs a storage drill, which deletes and recreates a StatefulSet, and finishes an interrupted one."""
 
 import asyncio
-from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
@@ -11,21 +10,24 @@ from zktui.core.interfaces import ClusterContext, Rejection, Reply, Success, fai
 from zktui.core.kube.api_resources import STATEFULSETS
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Unstructured, get_replicas, get_text
-from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.drills import storage_recovery
 from zktui.operations.drills.model import DrillClients, DrillEventCallback, StorageOutcome, StorageReview
 from zktui.operations.drills.storage_recovery import DrillRecovery
-from zktui.operations.drills.storage_review import build_kubectl_prefix, evaluate_storage_drill, is_applied_by_zktui
+from zktui.operations.drills.storage_review import (
+    build_kubectl_prefix,
+    is_applied_by_zktui,
+    review_storage_again,
+)
 from zktui.safety.gates.member_health import describe_difference
-from zktui.safety.gates.restart_checks import require_acknowledged
 from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.safety.journal.file import JOURNAL_ERROR_HINT, FileJournal, JournalError
 from zktui.safety.lease.holder import LEASE_SECONDS, OperationKind, format_holder, generate_run_id
 from zktui.safety.lease.lock import LeaseLock
 from zktui.safety.model.errors import RunStartError
-from zktui.safety.model.gate import Gate
+from zktui.safety.model.review import Review
 from zktui.safety.monitor.member_monitor import MemberMonitor, create_monitor
+from zktui.safety.review.last_check import wait_until_clear
 from zktui.util.concurrency import await_despite_cancellation
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
@@ -112,12 +114,12 @@ class StorageDrill:
         )
         return cls(clients, recovery, journal, lease, on_event)
 
-    async def run(self, review: StorageReview, acknowledged: frozenset[str], *, accept_outage: bool) -> StorageOutcome:
+    async def run(self, review: StorageReview) -> StorageOutcome:
         """Run the drill. Raises `RunStartError` only if nothing was deleted."""
-        self._compares_data = DATA_DIFFERS not in acknowledged
+        self._compares_data = review.safety.options.compares_data
         try:
             await self._lease.acquire()
-            latest = await self._wait_for_gates(review, acknowledged, accept_outage=accept_outage)
+            latest = await self._wait_for_gates(review)
             assert latest.document is not None, "a review that can start has the StatefulSet"
             self._recovery = replace(self._recovery, manifest=storage_recovery.to_manifest(latest.document))
             await asyncio.to_thread(storage_recovery.write_recovery_files, self._recovery)
@@ -166,25 +168,19 @@ class StorageDrill:
 
     # --- preparation ---
 
-    async def _wait_for_gates(
-        self, review: StorageReview, acknowledged: frozenset[str], *, accept_outage: bool
-    ) -> StorageReview:
+    async def _wait_for_gates(self, review: StorageReview) -> StorageReview:
         """Wait until every gate is open, and return the review from that moment. Raises `RunStartError`."""
         monitor = create_monitor(self._clients, review.ensemble)
         monitor.compares_data = self._compares_data and not review.orphan
         latest = review
 
-        async def read_gates() -> Sequence[Gate]:
+        async def read_review() -> Review:
             nonlocal latest
-            latest = await evaluate_storage_drill(
-                self._clients, monitor, self._lease, orphan=review.orphan, accept_outage=accept_outage
-            )
-            if not latest.can_start:
-                raise RunStartError(f"Cannot start the drill. {latest.blockers[0]}.", "Nothing was deleted.")
-            require_acknowledged(latest.findings, acknowledged)
-            return [gate for gate in latest.gates if not gate.is_open][:1]  # The members' gates repeat each other.
+            latest = await review_storage_again(self._clients, monitor, self._lease, review)
+            return latest.safety
 
-        await monitor.wait_for_gates(self._lease, read_gates, lambda text: self._emit(JournalKind.WAIT, text))
+        on_wait = partial(self._emit, JournalKind.WAIT)
+        await wait_until_clear(monitor, self._clients.clock, [self._lease], read_review, on_wait)
         return latest
 
     async def _create_test_znode(self, review: StorageReview) -> None:

@@ -16,8 +16,8 @@ from zktui.operations.drills.model import (
 )
 from zktui.operations.drills.recreate_statefulset import StorageDrill
 from zktui.operations.drills.storage_recovery import DrillRecovery, list_unfinished_drills
-from zktui.safety.gates.restart_checks import require_acknowledged
 from zktui.safety.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
+from zktui.safety.model.options import DEFAULT_OPTIONS, StopOptions
 from zktui.util.structs import replace
 
 
@@ -45,17 +45,17 @@ class DrillService:
         self.read_only = read_only
         self.read_only_reason = read_only_reason
 
-    async def review_process(self, ensemble: Ensemble, member: str) -> ProcessReview:
+    async def review_process(
+        self, ensemble: Ensemble, member: str, options: StopOptions = DEFAULT_OPTIONS
+    ) -> ProcessReview:
         """Check whether this member's server can be killed now. This changes nothing and never raises."""
-        return await kill_process.review_process_drill(self._clients, ensemble, member)
+        return await kill_process.review_process_drill(self._clients, ensemble, member, options)
 
     async def run_process_drill(
         self,
         review: ProcessReview,
         confirmation: str,
         on_event: DrillEventCallback,
-        *,
-        acknowledged: frozenset[str] = frozenset(),
     ) -> ProcessOutcome:
         """Check the gates again and wait for them if necessary, kill the server, and monitor it until it rejoins.
 
@@ -63,12 +63,7 @@ class DrillService:
         does not match the review's.
         """
         self._require_allowed(confirmation, review.confirmation)
-        require_acknowledged(review.findings, acknowledged)
-        if not review.can_start:
-            gates = review.blocked_gates
-            reason = review.blockers[0] if review.blockers else gates[0].evidence
-            remedy = gates[0].remedy if gates else ""
-            raise RunStartError(f"Cannot start the drill. {reason}.", remedy)
+        review.safety.require_start()
 
         drill = ProcessDrill(
             clients=self._clients,
@@ -76,26 +71,20 @@ class DrillService:
             state_dir=self._state_dir,
             holder=self._holder,
             on_event=on_event,
-            acknowledged=acknowledged,
         )
         return await drill.run()
 
     async def review_storage(
-        self, ensemble: Ensemble, *, orphan: bool = True, accept_outage: bool = False
+        self, ensemble: Ensemble, options: StopOptions = DEFAULT_OPTIONS, *, orphan: bool = True
     ) -> StorageReview:
         """Check whether the StatefulSet can be deleted and recreated now. This changes nothing and never raises."""
-        return await storage_review.review_storage_drill(
-            self._clients, ensemble, orphan=orphan, accept_outage=accept_outage
-        )
+        return await storage_review.review_storage_drill(self._clients, ensemble, options, orphan=orphan)
 
     async def run_storage_drill(
         self,
         review: StorageReview,
         confirmation: str,
         on_event: DrillEventCallback,
-        *,
-        accept_outage: bool = False,
-        acknowledged: frozenset[str] = frozenset(),
     ) -> StorageOutcome:
         """Delete the StatefulSet, recreate it, and verify its data.
 
@@ -104,9 +93,7 @@ class DrillService:
         `ConfirmationMissingError`.
         """
         self._require_allowed(confirmation, review.confirmation)
-        if not review.can_start:
-            raise RunStartError(f"Cannot start the drill. {review.blockers[0]}.", "Nothing was deleted.")
-        require_acknowledged(review.findings, acknowledged)
+        review.safety.require_start()
 
         key = review.ensemble.key
         for unfinished in self.list_unfinished():
@@ -115,7 +102,7 @@ class DrillService:
                 raise RunStartError(message, f"Finish it first: {unfinished.finish_command}")
 
         drill = StorageDrill.from_review(self._clients, review, self._state_dir, self._holder, self._context, on_event)
-        return await drill.run(review, acknowledged, accept_outage=accept_outage)
+        return await drill.run(review)
 
     def list_unfinished(self) -> tuple[DrillRecovery, ...]:
         """Return this cluster's interrupted storage drills from the state directory, oldest first. Never raises."""

@@ -8,106 +8,77 @@ pods are deleted too.
 import shlex
 
 from zktui.core.advice import command_hints
-from zktui.core.interfaces import ClusterContext, Success, failure_reason
+from zktui.core.interfaces import ClusterContext, Reply, Success, failure_reason
 from zktui.core.kube.api_resources import STATEFULSETS
 from zktui.core.kube.objects import FIELD_MANAGER, Pod
 from zktui.core.kube.unstructured import Unstructured, get_bool, get_nested, get_objects, get_text
-from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Ensemble
-from zktui.operations.drills.findings import check_latest_poll, review_restarts
-from zktui.operations.drills.model import DrillClients, StorageReview
+from zktui.operations.drills.model import DRILL_CODE, DrillClients, StorageReview
 from zktui.safety.gates.data_loss import describe_dirs, find_volatile_data
-from zktui.safety.gates.rollout_in_progress import describe_active_update, describe_paused_update
-from zktui.safety.gates.splits import find_split_stop
-from zktui.safety.lease.lock import LeaseLock, lease_conflict_reason
-from zktui.safety.model.gate import Gate, GateName, GateStatus
-from zktui.safety.monitor.member_monitor import MemberMonitor, create_monitor
+from zktui.safety.gates.rollout_in_progress import describe_paused_update
+from zktui.safety.lease.lock import LeaseLock
+from zktui.safety.model.finding import Finding
+from zktui.safety.model.options import StopOptions
+from zktui.safety.model.review import Review
+from zktui.safety.model.ways import Way
+from zktui.safety.monitor.member_monitor import MemberMonitor
+from zktui.safety.review.last_check import judge_again
+from zktui.safety.review.request import StopRequest
+from zktui.safety.review.reviewer import StopReviewer
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.safety.snapshot.dependencies import Restart
-from zktui.safety.snapshot.member_queries import has_responded
 from zktui.safety.snapshot.restart_facts import STORAGE_MAX_AGE
-from zktui.util.structs import replace
-
-MAX_POLLS = 10
-"""How often the members are polled while their state is unknown."""
-POLL_INTERVAL = 1.0
 
 
 async def review_storage_drill(
-    clients: DrillClients, ensemble: Ensemble, *, orphan: bool, accept_outage: bool
+    clients: DrillClients, ensemble: Ensemble, options: StopOptions, *, orphan: bool
 ) -> StorageReview:
-    """Evaluate the gates and the findings from fresh reads. This changes nothing and never raises."""
-    conflict = await lease_conflict_reason(
-        clients.cluster, clients.clock, ensemble.namespace, observations=clients.lease_observations
-    )
-    monitor = create_monitor(clients, ensemble)
-    review = await evaluate_storage_drill(clients, monitor, lease=None, orphan=orphan, accept_outage=accept_outage)
-    if not orphan:
-        review = replace(review, findings=await review_restarts(clients, monitor, review.pods, Restart.UPDATE))
-    return replace(review, blockers=(*review.blockers, conflict)) if conflict else review
-
-
-async def evaluate_storage_drill(
-    clients: DrillClients, monitor: MemberMonitor, lease: LeaseLock | None, *, orphan: bool, accept_outage: bool
-) -> StorageReview:
-    """Poll the monitor and review the drill. `lease` is the drill's own Lease, once it is acquired."""
-    ensemble = monitor.ensemble
+    """Review the drill from fresh reads. This changes nothing and never raises."""
+    reviewer = StopReviewer(clients, ensemble, read_only=clients.read_only)
+    monitor = reviewer.monitor
+    await reviewer.read()
     reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
-    snapshot = await _poll_until_known(clients, monitor, storage_max_age=None if orphan else STORAGE_MAX_AGE)
-    members = snapshot.list_members(ensemble)
-    # A standalone member comes last, so that the drill's znode is written to the ensemble.
-    pods = tuple(member.pod for member in sorted(members, key=lambda member: member.report.separate))
+    safety = await reviewer.review(StopRequest(Way.STATEFULSET, options), _list_stopped(monitor, orphan=orphan))
+    return _build_review(monitor, reply, safety, orphan=orphan)
+
+
+async def review_storage_again(
+    clients: DrillClients, monitor: MemberMonitor, lease: LeaseLock, first: StorageReview
+) -> StorageReview:
+    """Poll the monitor, and review the drill under its own Lease."""
+    ensemble = monitor.ensemble
+    request = StopRequest(Way.STATEFULSET, first.safety.options)
+    reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
+    if first.orphan:
+        await monitor.poll()
+    else:
+        await monitor.poll_for_stop(request.way, first.pods, request.options, storage_max_age=STORAGE_MAX_AGE)
+
+    stopped = _list_stopped(monitor, orphan=first.orphan)
+    safety = judge_again(monitor, request, stopped, [lease], first.safety.accepted_disruptions)
+    return _build_review(monitor, reply, safety, orphan=first.orphan)
+
+
+def _list_stopped(monitor: MemberMonitor, *, orphan: bool) -> tuple[Pod, ...]:
+    return () if orphan else monitor.snapshot.get_member_pods(monitor.ensemble)
+
+
+def _build_review(monitor: MemberMonitor, reply: Reply[Unstructured], safety: Review, *, orphan: bool) -> StorageReview:
+    """Add what only this drill needs to the safety review."""
+    snapshot = monitor.snapshot
+    ensemble = monitor.ensemble
+    pods = snapshot.get_member_pods(ensemble)
     if not isinstance(reply, Success):
-        reason = f"Cannot read the StatefulSet: {failure_reason(reply)}"
-        return StorageReview(ensemble, orphan, document=None, pods=pods, blockers=(reason,))
+        stop = Finding.to_block(DRILL_CODE, f"Cannot read the StatefulSet: {failure_reason(reply)}")
+        return StorageReview(ensemble, orphan, document=None, safety=safety.add((stop,)), pods=pods)
+
     document = reply.value
-
-    # With `orphan` no member stops. Otherwise all of them do, under --accept-outage, which waives the quorum gate.
-    required = (GateName.ALONE,) if orphan else (GateName.SETTLED, GateName.ALONE)
-    gates: list[Gate] = []
-    for pod in pods:
-        gates += [gate for gate in monitor.evaluate_gates(pod, None, lease) if gate.name in required]
-
-    standalone = () if orphan else tuple(member.pod for member in find_standalone_members(members))
-    blockers = [
+    reasons = (
         *_find_statefulset_blockers(document, ensemble),
-        *_find_member_blockers(snapshot, ensemble, standalone, clients.clock.now()),
-        *dict.fromkeys(gate.evidence for gate in gates if gate.status is GateStatus.BLOCKED),
+        *_find_update_blockers(snapshot, ensemble),
         *_find_data_blockers(snapshot, ensemble, orphan=orphan),
-    ]
-    split = None if orphan else find_split_stop(snapshot, ensemble, pods, Restart.UPDATE)
-    if split is not None and not split.needs_acknowledgment:
-        blockers.insert(0, split.text)
-    if not orphan and not accept_outage:
-        blockers.append("All members would stop at once. Use --accept-outage, or --cascade orphan")
-
-    return StorageReview(
-        ensemble=ensemble,
-        orphan=orphan,
-        document=document,
-        pods=pods,
-        blockers=tuple(blockers),
-        remarks=_build_remarks(document, pods, orphan=orphan),
-        findings=() if orphan else check_latest_poll(monitor, pods, Restart.UPDATE),
-        gates=tuple(gates),
     )
-
-
-async def _poll_until_known(
-    clients: DrillClients, monitor: MemberMonitor, storage_max_age: float | None
-) -> ClusterSnapshot:
-    """Return a snapshot in which the quorum is known and every Ready member has just replied, or else the last one."""
-    snapshot = await monitor.poll(storage_max_age=storage_max_age)
-    for _ in range(MAX_POLLS - 1):
-        now = clients.clock.now()
-        reports = [member.report for member in snapshot.list_members(monitor.ensemble) if member.pod.ready]
-        have_replied = all(has_responded(report) and report.is_fresh(now) for report in reports)
-        if have_replied and snapshot.evaluate_quorum(monitor.ensemble, now).health is not QuorumHealth.UNKNOWN:
-            break
-        await clients.clock.sleep(POLL_INTERVAL)
-        snapshot = await monitor.poll(storage_max_age=storage_max_age)
-    return snapshot
+    safety = safety.add(Finding.to_block(DRILL_CODE, reason) for reason in reasons)
+    return StorageReview(ensemble, orphan, document, safety, pods, _build_remarks(document, pods, orphan=orphan))
 
 
 def _find_statefulset_blockers(document: Unstructured, ensemble: Ensemble) -> tuple[str, ...]:
@@ -125,28 +96,11 @@ def _find_statefulset_blockers(document: Unstructured, ensemble: Ensemble) -> tu
     return tuple(blockers)
 
 
-def _find_member_blockers(
-    snapshot: ClusterSnapshot, ensemble: Ensemble, standalone: tuple[Pod, ...], now: float
-) -> tuple[str, ...]:
-    """Require every member to be up, except the `standalone` ones, which the data-loss finding covers."""
-    pods = snapshot.get_member_pods(ensemble)
-    quorum = snapshot.evaluate_quorum(ensemble, now)
+def _find_update_blockers(snapshot: ClusterSnapshot, ensemble: Ensemble) -> tuple[str, ...]:
+    """A recreated set has only the newest revision, so it would update the pods that a partition holds back."""
     owner = snapshot.get_statefulset(ensemble).value
-    if owner is not None and (reason := describe_active_update(owner, pods) or describe_paused_update(owner, pods)):
-        # A recreated set has only the newest revision, so pods that a partition holds back would be updated.
-        return (reason,)
-    if quorum.health is not QuorumHealth.QUORUM:
-        problem = quorum.reason or quorum.describe()
-        return (f"The drill needs a healthy quorum: {problem}",)
-
-    members = [member for member in snapshot.list_members(ensemble) if member.pod not in standalone]
-    unhealthy = [member.pod.name for member in members if not (member.report.is_serving(now) and member.pod.ready)]
-    if unhealthy:
-        return (f"Not all members are up and Ready: {', '.join(unhealthy)}",)
-    replicas = owner.replicas if owner is not None else 0
-    if len(pods) != replicas:
-        return (f"Not all members are up and Ready: {len(pods)}/{replicas} pods exist",)
-    return ()
+    paused = describe_paused_update(owner, snapshot.get_member_pods(ensemble)) if owner is not None else ""
+    return (paused,) if paused else ()
 
 
 def _find_data_blockers(snapshot: ClusterSnapshot, ensemble: Ensemble, *, orphan: bool) -> tuple[str, ...]:

@@ -7,10 +7,8 @@ from zktui.operations.restart.model import EvictionState, RestartResult, Restart
 from zktui.operations.summary import (
     OperationPreview,
     OperationResult,
-    build_gate_paragraph,
+    build_checks_section,
 )
-from zktui.safety.model.finding import Finding, FindingLevel
-from zktui.safety.model.gate import Gate
 from zktui.safety.monitor.quorum_tally import describe_quorum_loss
 from zktui.util.document import Command, Fields, Paragraph, build_section
 from zktui.util.text import format_duration, to_sentence
@@ -23,14 +21,7 @@ _ROLES = {
 
 
 def build_restart_preview(review: RestartReview) -> OperationPreview:
-    return OperationPreview(
-        summary=_summarize(review),
-        details=(build_section("Checks", map(build_gate_paragraph, _list_unreported_gates(review))),),
-        obstacles=review.obstacles,
-        findings=tuple(_mark_acknowledged(finding, review) for finding in review.findings),
-        can_start=not review.obstacles,
-        waiting_checks=len(review.waiting_gates),
-    )
+    return OperationPreview(_summarize(review), (build_checks_section(review.safety),), review.safety)
 
 
 def _summarize(review: RestartReview) -> str:
@@ -39,22 +30,6 @@ def _summarize(review: RestartReview) -> str:
         return ""
     summary = f"Evicts pod {member.pod.namespace}/{member.pod.name}, and waits until it has rejoined."
     return f"{summary} {_ROLES[member.role]}" if member.role in _ROLES else summary
-
-
-def _list_unreported_gates(review: RestartReview) -> list[Gate]:
-    """Return the gates that are no problem of the verdict. Those that would wait matter only if there is none."""
-    if review.obstacles:
-        return []
-    waiting = {gate.name: gate for gate in review.waiting_gates}
-    gates = (waiting.get(gate.name, gate) for gate in review.gates if gate.is_open or gate.name in waiting)
-    reported = tuple(finding.text for finding in review.findings)
-    return [gate for gate in gates if not gate.evidence.startswith(reported)]
-
-
-def _mark_acknowledged(finding: Finding, review: RestartReview) -> Finding:
-    if not finding.needs_acknowledgment or finding in review.unacknowledged:
-        return finding
-    return Finding(FindingLevel.WARN, f"{finding.text} (acknowledged)", code=finding.code)
 
 
 def build_restart_result(result: RestartResult) -> OperationResult:

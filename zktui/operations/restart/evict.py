@@ -12,18 +12,19 @@ from zktui.operations.restart.model import (
     RestartReview,
     RestartStatus,
 )
-from zktui.operations.restart.obstacles import describe_remedy, find_obstacles
-from zktui.operations.restart.review import find_member, poll_for_gates
-from zktui.operations.summary import Obstacle, ObstacleCode, ProgressKind
+from zktui.operations.summary import ProgressKind
 from zktui.safety.gates.phrases import describe_eviction_budget
 from zktui.safety.lease.lock import LeaseLock
 from zktui.safety.model.errors import RunStartError
 from zktui.safety.model.eviction_result import EvictionOutcome, classify_reply
+from zktui.safety.model.finding import PERMISSION_CODE, Finding
 from zktui.safety.model.gate import Gate, GateName
-from zktui.safety.model.options import StopOptions
+from zktui.safety.model.ways import Way
 from zktui.safety.monitor.member_monitor import GATE_POLL_INTERVAL, MemberMonitor
 from zktui.safety.monitor.quorum_tally import ANNOUNCE_AFTER
+from zktui.safety.review.gate_findings import describe_remedy, find_first_blocker
 from zktui.safety.snapshot.restart_facts import STORAGE_MAX_AGE
+from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
 
@@ -39,14 +40,14 @@ class GatedEviction:
         controls: RestartControls,
         emit: Callable[[str, ProgressKind], None],
     ) -> None:
-        assert review.member is not None, "a review without obstacles has a member"
+        assert review.member is not None, "a review without problems has a member"
         self._clients = clients
         self._review = review
         self._monitor = monitor
         self._locks = locks
         self._controls = controls
         self._emit = emit
-        self._options = StopOptions(spare=review.request.spare, acknowledged=review.request.acknowledged)
+        self._options = review.safety.options
         self._attempts = 0
         self._retry_at = 0.0
         self._rejection: str | None = None
@@ -105,10 +106,9 @@ class GatedEviction:
         """Read the member again, and return its gates. Raises `RestartEndedError` if the review no longer holds."""
         monitor = self._monitor
         pod = self.member.pod
-        acknowledged = self._options.acknowledged
-        snapshot = await poll_for_gates(monitor, self.member, acknowledged, storage_max_age=STORAGE_MAX_AGE)
+        snapshot = await monitor.poll_for_stop(Way.EVICTION, [pod], self._options, storage_max_age=STORAGE_MAX_AGE)
 
-        member = find_member(monitor, pod.uid)
+        member = monitor.find_member(pod.uid)
         is_listed = snapshot.pods[monitor.ensemble.key].value is not None
         if member is not None and not member.pod.is_terminating:
             self.member = member
@@ -121,7 +121,9 @@ class GatedEviction:
             raise RestartEndedError(RestartStatus.BLOCKED, f"Someone else has deleted {pod.name} since the review")
 
         evicted = frozenset({pod.uid}) if self._attempts else frozenset[str]()
-        return monitor.evaluate_restart_gates(pod, self._options, self._locks, evicted=evicted)
+        request = monitor.build_gate_input(pod, Way.EVICTION, self._options, self._locks)
+        accepted = self._review.safety.accepted_disruptions
+        return monitor.evaluate_gates(replace(request, evicted=evicted, accepted_disruptions=accepted))
 
     def _check_role(self, member: Member) -> None:
         """End the restart if it would cause an election that the review did not show, or miss the leader."""
@@ -133,15 +135,15 @@ class GatedEviction:
             raise RestartEndedError(RestartStatus.BLOCKED, f"{name} is no longer the leader")
 
     def _end_if_blocked(self, gates: Sequence[Gate]) -> None:
-        """End the restart for an obstacle that outlasts a late reply or an election."""
+        """End the restart for a blocked gate that outlasts a late reply or an election."""
         now = self._clients.clock.now()
-        obstacles = find_obstacles(self._monitor.snapshot, self.member, gates)
-        if not obstacles:
+        blocker = find_first_blocker(self._monitor.snapshot, self.member, gates)
+        if blocker is None:
             self._blocked_since = None
         elif self._blocked_since is None:
             self._blocked_since = now
         elif now - self._blocked_since >= ANNOUNCE_AFTER:
-            raise _build_obstacle_error(obstacles[0])
+            raise _build_blocked_error(blocker)
 
     async def _send(self) -> bool:
         """Send one eviction, and return whether it was accepted."""
@@ -173,6 +175,6 @@ def _find_awaited_gate(gates: Sequence[Gate]) -> Gate | None:
     return min(closed, key=lambda gate: gate.name is GateName.BUDGET, default=None)
 
 
-def _build_obstacle_error(obstacle: Obstacle) -> RestartEndedError:
-    status = RestartStatus.FORBIDDEN if obstacle.code is ObstacleCode.FORBIDDEN else RestartStatus.BLOCKED
-    return RestartEndedError(status, obstacle.text, obstacle.hint, obstacle.command)
+def _build_blocked_error(blocker: Finding) -> RestartEndedError:
+    status = RestartStatus.FORBIDDEN if blocker.code == PERMISSION_CODE else RestartStatus.BLOCKED
+    return RestartEndedError(status, blocker.text, blocker.advice, blocker.command or None)

@@ -7,11 +7,11 @@ from msgspec import Struct
 
 from zktui.core.interfaces import Clock, DynamicClient, EventRecorder, KubeClient, LogSource, MemberClient, PodExecutor
 from zktui.core.zookeeper.types import Ensemble, Member, ServerMode
-from zktui.operations.summary import Obstacle, ProgressEvent
+from zktui.operations.summary import ProgressEvent
 from zktui.safety.lease.holder import LeaseObservations
 from zktui.safety.model.client_sessions import SessionCount
-from zktui.safety.model.finding import Finding
-from zktui.safety.model.gate import Gate
+from zktui.safety.model.options import DEFAULT_OPTIONS, StopOptions
+from zktui.safety.model.review import Review
 
 LEADER = "leader"
 """The name that stands for the current leader."""
@@ -37,8 +37,7 @@ class RestartRequest(Struct, frozen=True):
     """The name of the member's pod, or `LEADER`."""
     timeout: float = DEFAULT_TIMEOUT
     """The seconds for which the gates are awaited, and then again the rejoin."""
-    spare: int | None = None
-    acknowledged: frozenset[str] = frozenset()
+    options: StopOptions = DEFAULT_OPTIONS
 
 
 class RestartReview(Struct, frozen=True):
@@ -46,15 +45,10 @@ class RestartReview(Struct, frozen=True):
 
     ensemble: Ensemble
     request: RestartRequest
+    safety: Review
+    """Its options replace those of the request."""
     member: Member | None = None
     """None if the request names no member that exists now."""
-    gates: tuple[Gate, ...] = ()
-    """The gates as the request's acknowledgments leave them."""
-    waiting_gates: tuple[Gate, ...] = ()
-    """The gates that the restart would wait for once every stop is acknowledged."""
-    obstacles: tuple[Obstacle, ...] = ()
-    findings: tuple[Finding, ...] = ()
-    """The notes, warnings and stops. A stop is listed whether or not it is acknowledged."""
 
     @property
     def name(self) -> str:
@@ -63,21 +57,6 @@ class RestartReview(Struct, frozen=True):
     @property
     def is_follower(self) -> bool:
         return self.member is not None and self.member.role is ServerMode.FOLLOWER
-
-    @property
-    def unacknowledged(self) -> tuple[Finding, ...]:
-        stops = (finding for finding in self.findings if finding.needs_acknowledgment)
-        return tuple(stop for stop in stops if stop.code not in self.request.acknowledged)
-
-    @property
-    def has_open_wait(self) -> bool:
-        """Whether a gate waits for more than time to pass."""
-        return any(gate.progress is None for gate in self.waiting_gates)
-
-    @property
-    def is_clear(self) -> bool:
-        """Whether the eviction would follow at once, or after a wait whose end is known."""
-        return not (self.obstacles or self.unacknowledged or self.has_open_wait)
 
 
 class RestartControls(Struct, frozen=True):

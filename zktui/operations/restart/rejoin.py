@@ -10,10 +10,9 @@ from zktui.operations.restart.model import (
     RestartClients,
     RestartControls,
     RestartEndedError,
-    RestartRequest,
+    RestartReview,
     RestartStatus,
 )
-from zktui.operations.restart.review import find_member
 from zktui.operations.summary import ProgressKind
 from zktui.safety.gates.data_loss import format_data_loss_code, is_only_copy, is_voter
 from zktui.safety.gates.member_health import describe_difference
@@ -34,14 +33,15 @@ class RejoinWait:
     def __init__(
         self,
         clients: RestartClients,
-        request: RestartRequest,
+        review: RestartReview,
         monitor: MemberMonitor,
         pod: Pod,
         controls: RestartControls,
         emit: Callable[[str, ProgressKind], None],
     ) -> None:
         self._clock = clients.clock
-        self._request = request
+        self._timeout = review.request.timeout
+        self._options = review.safety.options
         self._monitor = monitor
         self._pod = pod
         self._controls = controls
@@ -55,7 +55,7 @@ class RejoinWait:
     def observe_original(self) -> None:
         snapshot = self._monitor.snapshot
         ensemble = self._monitor.ensemble
-        member = find_member(self._monitor, self._pod.uid)
+        member = self._monitor.find_member(self._pod.uid)
         if member is None:
             return
         if self._tracker is not None:
@@ -79,7 +79,7 @@ class RejoinWait:
                 return f"{self._describe_subject()} rejoined, {describe_sync_state(is_compared=monitor.compares_data)}"
 
             elapsed = self._clock.now() - started_at
-            self._end_if_over(elapsed, self._request.timeout + (period if is_in_sync else 0.0))
+            self._end_if_over(elapsed, self._timeout + (period if is_in_sync else 0.0))
             self._emit(f"Waiting for {self._pod.name} to rejoin: {self._describe_state()}", ProgressKind.WAIT)
             is_eventful = not is_in_sync and elapsed < FAST_POLL_SECONDS
             await self._clock.sleep(FAST_POLL_INTERVAL if is_eventful else GATE_POLL_INTERVAL)
@@ -95,7 +95,7 @@ class RejoinWait:
         pods = self._monitor.snapshot.get_member_pods(self._monitor.ensemble)
         successors = find_successors(self._pod.key, self._tracker, pods)
         successor = next((pod for pod in successors if not pod.is_terminating), None)
-        return find_member(self._monitor, successor.uid) if successor is not None else None
+        return self._monitor.find_member(successor.uid) if successor is not None else None
 
     def _end_if_over(self, elapsed: float, timeout: float) -> None:
         name = self._pod.name
@@ -146,7 +146,7 @@ class RejoinWait:
         self._watermark = None
         if check.warning:
             self._emit(f"Warning: {name} may have lost data: {check.warning}.", ProgressKind.WARNING)
-        if check.loss and format_data_loss_code(self._pod) in self._request.acknowledged:
+        if check.loss and self._options.accepts(format_data_loss_code(self._pod)):
             self._emit(f"{name} has lost data, as acknowledged: {check.loss}.", ProgressKind.WARNING)
         elif check.loss:
             message = f"{name} was evicted and has lost data: {check.loss}. Restore it from a backup"
@@ -163,6 +163,6 @@ class RejoinWait:
             return pods.reason
         if self.successor is not None:
             return f"the new pod is {self._monitor.describe_absence(self.successor.pod)}"
-        if original := find_member(self._monitor, self._pod.uid):
+        if original := self._monitor.find_member(self._pod.uid):
             return f"the old pod is terminating{format_finalizer_hint(original.pod)}"
         return "the new pod has not been created"

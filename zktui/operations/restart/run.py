@@ -1,7 +1,6 @@
 """One restart, from acquiring the Lease to its result."""
 
 from zktui.core.advice import command_hints
-from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.operations.restart.events import RestartEvents
 from zktui.operations.restart.evict import GatedEviction
@@ -15,10 +14,9 @@ from zktui.operations.restart.model import (
     RestartStatus,
 )
 from zktui.operations.restart.rejoin import RejoinWait
-from zktui.operations.restart.review import list_namespaces
 from zktui.operations.summary import ProgressEvent, ProgressKind
 from zktui.safety.lease.holder import OperationKind, format_holder, generate_run_id
-from zktui.safety.lease.lock import LeaseLock
+from zktui.safety.lease.lock import LeaseLock, list_namespaces
 from zktui.safety.model.client_sessions import ExpiryStep
 from zktui.safety.model.errors import RunStartError
 from zktui.safety.monitor.member_monitor import create_monitor
@@ -29,15 +27,15 @@ from zktui.util.structs import replace
 
 
 class MemberRestart:
-    """Runs the restart of a review that has no obstacles. Call `run` only once."""
+    """Runs the restart of a review that has no problems. Call `run` only once."""
 
     def __init__(self, clients: RestartClients, review: RestartReview, controls: RestartControls) -> None:
-        assert review.member is not None, "a review without obstacles has a member"
+        assert review.member is not None, "a review without problems has a member"
         self._clock = clients.clock
         self._controls = controls
         self._pod = review.member.pod
         self._monitor = create_monitor(clients, review.ensemble)
-        self._monitor.compares_data = DATA_DIFFERS not in review.request.acknowledged
+        self._monitor.compares_data = review.safety.options.compares_data
 
         holder = format_holder(clients.identity, OperationKind.RESTART, generate_run_id(clients.clock.timestamp()))
         self._locks = [
@@ -45,7 +43,7 @@ class MemberRestart:
             for namespace in list_namespaces(review.ensemble)
         ]
         self._eviction = GatedEviction(clients, review, self._monitor, self._locks, controls, self._emit)
-        self._rejoin = RejoinWait(clients, review.request, self._monitor, self._pod, controls, self._emit)
+        self._rejoin = RejoinWait(clients, review, self._monitor, self._pod, controls, self._emit)
 
         self._sessions = SessionCounter(clients.members, clients.clock, clients.logs, review.ensemble)
         self._events = RestartEvents(clients.event_recorder, clients.identity)

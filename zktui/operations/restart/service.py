@@ -5,10 +5,9 @@ from collections.abc import Callable
 from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.restart.model import RestartClients, RestartControls, RestartRequest, RestartResult, RestartReview
-from zktui.operations.restart.review import RestartReviewer
+from zktui.operations.restart.review import review_restart
 from zktui.operations.restart.run import MemberRestart
-from zktui.safety.gates.restart_checks import require_acknowledged
-from zktui.safety.model.errors import READ_ONLY_REASON, ReadOnlyError, RunStartError
+from zktui.safety.model.errors import READ_ONLY_REASON, ReadOnlyError
 from zktui.safety.snapshot.affected_ensembles import join_namespaces
 
 
@@ -31,7 +30,7 @@ class RestartService:
     ) -> RestartReview:
         """Check whether the member can be restarted now. This changes nothing and never raises."""
         ensemble = await self._add_remote_parts(ensemble)
-        return await RestartReviewer(self._clients, ensemble, request, read_only=self.read_only).review(on_progress)
+        return await review_restart(self._clients, ensemble, request, on_progress, read_only=self.read_only)
 
     async def run(self, review: RestartReview, controls: RestartControls) -> RestartResult:
         """Check the gates again, evict the member, and wait until it has rejoined.
@@ -40,9 +39,7 @@ class RestartService:
         """
         if self.read_only:
             raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
-        if review.obstacles:
-            raise RunStartError(f"{review.obstacles[0].text}.", "Nothing was changed.")
-        require_acknowledged(review.findings, review.request.acknowledged)
+        review.safety.require_start()
         return await MemberRestart(self._clients, review, controls).run()
 
     async def _add_remote_parts(self, ensemble: Ensemble) -> Ensemble:

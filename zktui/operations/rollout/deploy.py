@@ -1,6 +1,6 @@
 """Plans a deploy against the live objects, applies the manifest, and waits for the members."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from msgspec import Struct
 
@@ -13,26 +13,41 @@ from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.kube.unstructured import get_mapping, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, apply_object, describe_warnings, preview
-from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.leftover_claims import check_leftover_claims
 from zktui.operations.rollout.live_spec import keep_live_values
 from zktui.operations.rollout.manifest import DeploySpec, find_heap_error, render_manifest
 from zktui.operations.rollout.partition import build_hold_patch
-from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, find_obstacles, obstacle_from_reply
+from zktui.operations.rollout.preconditions import (
+    build_read_stop,
+    check_earlier_rollout,
+)
 from zktui.operations.rollout.result import RolloutResult
+from zktui.operations.rollout.review import build_replacement, list_replaced_pods
 from zktui.operations.rollout.rolling_update import MEMBER_TIMEOUT, RollingUpdate, create_lease_lock
-from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
+from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, summarize_snapshot
 from zktui.operations.rollout.wait import is_ensemble_healthy, list_unready_reasons, wait_until_healthy
-from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent
+from zktui.operations.summary import CONFLICT_CODE, INVALID_REQUEST_CODE, ProgressEvent
 from zktui.safety.gates.peer_links import BROKEN_PATH_CODE, PEER_CONNECTIONS_CODE
+from zktui.safety.gates.splits import find_final_stop
 from zktui.safety.model.errors import RunStartError
-from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.finding import PERMISSION_CODE, Finding, FindingLevel
+from zktui.safety.model.options import StopOptions
+from zktui.safety.model.review import NO_REVIEW, Review
+from zktui.safety.model.ways import Way
+from zktui.safety.review.request import StopRequest
+from zktui.safety.review.reviewer import StopReviewer
 from zktui.util.structs import replace
 from zktui.util.text import format_count
 
+_REPAIRS_BY_KIND = {
+    "Service": (PEER_CONNECTIONS_CODE, BROKEN_PATH_CODE),
+    "PodDisruptionBudget": ("no-budget", "budget-closed"),
+}
+"""The stops whose cause a changed object of each kind may remove. The rollout's gates test again after the change."""
+
 
 class DeployPlan(Struct, frozen=True):
-    """The changes that a deploy would make, and its obstacles."""
+    """The changes that a deploy would make, and their review."""
 
     spec: DeploySpec
     """The requested spec, with the live values of the settings that it omits."""
@@ -40,10 +55,8 @@ class DeployPlan(Struct, frozen=True):
     """The ensemble that already has this name."""
     results: tuple[ApplyResult, ...] = ()
     """The dry-run result of each object."""
-    obstacles: tuple[Obstacle, ...] = ()
+    review: Review = NO_REVIEW
     force: bool = False
-    findings: tuple[Finding, ...] = ()
-    """Warnings, and the stops that have to be acknowledged by their codes."""
 
     @property
     def replaces_members(self) -> bool:
@@ -53,15 +66,6 @@ class DeployPlan(Struct, frozen=True):
     def change_count(self) -> int:
         """The number of objects that are created or changed."""
         return sum(result.status is not ApplyStatus.UNCHANGED for result in self.results)
-
-    @property
-    def fatal_obstacle(self) -> Obstacle | None:
-        return next((obstacle for obstacle in self.obstacles if obstacle.is_fatal), None)
-
-    @property
-    def confirmation(self) -> str:
-        """The text that the user must type to override the obstacles, or "" if there are none."""
-        return self.spec.name if self.obstacles else ""
 
 
 class DeployResult(Struct, frozen=True):
@@ -100,7 +104,13 @@ class DeployResult(Struct, frozen=True):
 
 
 async def plan_deploy(
-    clients: RolloutClients, spec: DeploySpec, on_progress: Callable[[str], object], *, force: bool, preview_only: bool
+    clients: RolloutClients,
+    spec: DeploySpec,
+    on_progress: Callable[[str], object],
+    options: StopOptions,
+    *,
+    force: bool,
+    preview_only: bool,
 ) -> DeployPlan:
     """Plan a deploy with dry runs. With `preview_only` it will not be executed, so the members are not queried."""
     reply = await clients.cluster.get_statefulset(spec.namespace, spec.name)
@@ -109,79 +119,81 @@ async def plan_deploy(
     elif isinstance(reply, Rejection) and reply.is_not_found:
         existing = None
     else:
-        return DeployPlan(spec, obstacles=(obstacle_from_reply(reply, f"StatefulSet {spec.name}"),))
+        return _refuse(spec, None, build_read_stop(reply, f"StatefulSet {spec.name}"))
 
     ensemble = detect_ensemble(existing) if existing is not None else None
     if existing is not None and ensemble is None:
         text = f"StatefulSet {spec.name} already exists and does not run ZooKeeper. Choose another name"
-        return DeployPlan(spec, obstacles=(Obstacle(ObstacleCode.CONFLICT, text),))
-    if obstacle := find_size_conflict(spec, existing):
-        return DeployPlan(spec, ensemble, obstacles=(obstacle,))
+        return _refuse(spec, None, Finding.to_block(CONFLICT_CODE, text))
+    if conflict := find_size_conflict(spec, existing):
+        return _refuse(spec, ensemble, conflict)
 
     live = await clients.objects.read(STATEFULSETS, spec.namespace, spec.name)
     is_new = isinstance(live, Rejection) and live.is_not_found
     if not isinstance(live, Success) and not is_new:
-        return DeployPlan(spec, ensemble, obstacles=(obstacle_from_reply(live, f"StatefulSet {spec.name}"),))
+        return _refuse(spec, ensemble, build_read_stop(live, f"StatefulSet {spec.name}"))
 
     sets_memory = bool(spec.heap or spec.memory)
     if isinstance(live, Success):
         spec = keep_live_values(spec, live.value)
     if sets_memory and (error := find_heap_error(spec)):
-        obstacle = Obstacle(ObstacleCode.INVALID_REQUEST, error, "Lower --heap, or raise --memory.")
-        return DeployPlan(spec, ensemble, obstacles=(obstacle,))
+        stop = Finding.to_block(INVALID_REQUEST_CODE, error, "Lower --heap, or raise --memory.")
+        return _refuse(spec, ensemble, stop)
 
     results = await preview(clients.objects, render_manifest(spec), force=force)
-    plan = DeployPlan(
-        spec=spec, existing=ensemble, results=results, obstacles=tuple(_list_rejections(results)), force=force
-    )
-    if plan.obstacles:
+    plan = DeployPlan(spec, ensemble, results, Review(options, tuple(_list_rejections(results))), force)
+    if plan.review.blockers:
         return plan
     if is_new:
-        return await _review_creation(clients, plan, preview_only=preview_only)
+        findings = await _check_creation(clients, plan, preview_only=preview_only)
+        return replace(plan, review=plan.review.add(findings))
     if preview_only or not plan.replaces_members or ensemble is None:
         return plan
-    return await _review_rollout(clients, plan, ensemble, on_progress)
+    return replace(plan, review=await _review_rollout(clients, plan, ensemble, on_progress))
 
 
-async def _review_creation(clients: RolloutClients, plan: DeployPlan, *, preview_only: bool) -> DeployPlan:
-    """Return the plan with the stops for left-over PVCs. A preview changes nothing, so it only warns of them."""
+def _refuse(spec: DeploySpec, existing: Ensemble | None, stop: Finding) -> DeployPlan:
+    return DeployPlan(spec, existing, review=Review(findings=(stop,)))
+
+
+async def _check_creation(clients: RolloutClients, plan: DeployPlan, *, preview_only: bool) -> tuple[Finding, ...]:
+    """Return the stops for left-over PVCs. A preview changes nothing, so it only warns of them."""
     claims = await clients.cluster.list_claims(plan.spec.namespace)
     if not isinstance(claims, Success):
-        obstacle = obstacle_from_reply(claims, f"the PVCs in namespace {plan.spec.namespace}")
-        return plan if preview_only else replace(plan, obstacles=(obstacle,))
+        return () if preview_only else (build_read_stop(claims, f"the PVCs in namespace {plan.spec.namespace}"),)
 
     findings = check_leftover_claims(plan.results[-1].document, claims.value)
     if preview_only:
-        findings = tuple(Finding(FindingLevel.WARN, stop.text, stop.remedy, stop.code) for stop in findings)
-    return replace(plan, findings=findings)
+        return tuple(Finding(FindingLevel.WARN, stop.text, stop.remedy, stop.code) for stop in findings)
+    return findings
 
 
 async def _review_rollout(
     clients: RolloutClients, plan: DeployPlan, ensemble: Ensemble, on_progress: Callable[[str], object]
-) -> DeployPlan:
-    """Return the plan with the obstacles and the findings of the rollout that it causes."""
-    snapshot = await read_stable_snapshot(ensemble, clients)
-    obstacles = await find_obstacles(snapshot, clients, on_progress)
+) -> Review:
+    """Review the rollout that the deploy causes."""
+    reviewer = StopReviewer(clients, ensemble, read_only=clients.read_only)
+    await reviewer.read(on_progress)
+    snapshot = summarize_snapshot(reviewer.monitor)
 
     statefulset = next(result.after for result in plan.results if result.replaces_members)
     changed = [result.document for result in plan.results if result.status is not ApplyStatus.UNCHANGED]
-    applied = [RequiredObject(get_text(item, "kind"), get_text(item, "metadata", "name")) for item in changed]
-    changes_service = any(item.kind == "Service" for item in applied)
-    findings = await review_replacements(
-        clients,
-        snapshot,
-        partition=0,
-        template=get_mapping(statefulset, "spec", "template"),
+    applied = frozenset(RequiredObject(get_text(item, "kind"), get_text(item, "metadata", "name")) for item in changed)
+    replacement = replace(
+        build_replacement(clients, get_mapping(statefulset, "spec", "template")),
         applied=applied,
-        services=[item for item in changed if get_text(item, "kind") == "Service"],
-        # The rollout's gate tries the paths again, after the Service was applied.
-        repairs=[PEER_CONNECTIONS_CODE, BROKEN_PATH_CODE] if changes_service else (),
+        services=tuple(item for item in changed if get_text(item, "kind") == "Service"),
+        repairs=frozenset(code for item in applied for code in _REPAIRS_BY_KIND.get(item.kind, ())),
     )
-    return replace(plan, obstacles=obstacles, findings=findings)
+    request = StopRequest(Way.REVISION, plan.review.options, replacement)
+    review = await reviewer.review(request, list_replaced_pods(snapshot, Way.REVISION))
+    if snapshot.failed or find_final_stop(review.findings):
+        return review
+    return review.add(check_earlier_rollout(snapshot, is_paused=False))
 
 
-def find_size_conflict(spec: DeploySpec, existing: StatefulSet | None) -> Obstacle | None:
-    """Return an obstacle if the spec would resize an existing ensemble.
+def find_size_conflict(spec: DeploySpec, existing: StatefulSet | None) -> Finding | None:
+    """Return a stop if the spec would resize an existing ensemble.
 
     Resizing requires changing every member's configuration at once.
     """
@@ -189,13 +201,14 @@ def find_size_conflict(spec: DeploySpec, existing: StatefulSet | None) -> Obstac
         return None
     size = f"{spec.name} has {format_count(existing.replicas, 'member')}, not {spec.members}"
     hint = "Omit the member count. To resize it, see ZooKeeper's dynamic reconfiguration guide."
-    return Obstacle(ObstacleCode.CONFLICT, f"{size}. A deploy cannot resize an ensemble", hint)
+    return Finding.to_block(CONFLICT_CODE, f"{size}. A deploy cannot resize an ensemble", hint)
 
 
-def _list_rejections(results: Sequence[ApplyResult]) -> list[Obstacle]:
+def _list_rejections(results: Sequence[ApplyResult]) -> Iterator[Finding]:
     rejected = [result for result in results if not result.status.is_accepted]
-    code = ObstacleCode.FORBIDDEN if all(result.forbidden for result in rejected) else ObstacleCode.CONFLICT
-    return [Obstacle(code, f"{result.title}: {reason}") for result in rejected for reason in result.rejection_reasons]
+    code = PERMISSION_CODE if all(result.forbidden for result in rejected) else CONFLICT_CODE
+    for result in rejected:
+        yield from (Finding.to_block(code, f"{result.title}: {reason}") for reason in result.rejection_reasons)
 
 
 async def execute_deploy(
@@ -207,8 +220,6 @@ async def execute_deploy(
     *,
     should_wait: Callable[[], bool] = lambda: False,
     timeout: float = MEMBER_TIMEOUT,
-    dwell: float | None = None,
-    waivers: Waivers = NO_WAIVERS,
 ) -> DeployResult:
     """Apply the plan, then roll the members or wait for them.
 
@@ -240,11 +251,10 @@ async def execute_deploy(
             clients,
             on_progress,
             timeout=timeout,
-            dwell=dwell,
             lease=lease,
             should_stop=should_stop,
             should_wait=should_wait,
-            waivers=waivers,
+            review=plan.review,
         )
         applied = next((item for item in result.results if item.replaces_members), None)
         return replace(result, rollout=await rollout.run(change=None, applied=applied))
@@ -286,8 +296,8 @@ async def _hold_update(clients: RolloutClients, ensemble: Ensemble) -> None:
     """Raise the partition before the template changes, so that members are released singly. Raises `RunStartError`."""
     live_reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
     if not isinstance(live_reply, Success):
-        obstacle = obstacle_from_reply(live_reply, f"StatefulSet {ensemble.name}")
-        raise RunStartError(f"{obstacle.text}. Nothing was applied.")
+        stop = build_read_stop(live_reply, f"StatefulSet {ensemble.name}")
+        raise RunStartError(f"{stop.text}. Nothing was applied.")
 
     if ensemble.statefulset.update_strategy == "OnDelete":
         return

@@ -9,7 +9,10 @@ from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.documents import build_next_steps, build_rollout_result
 from zktui.operations.rollout.manifest import format_connection_string, to_yaml
 from zktui.operations.rollout.member_order import describe_quorum
-from zktui.operations.rollout.preconditions import Waivers, format_rollout_command, list_resume_obstacles
+from zktui.operations.rollout.preconditions import (
+    build_resume_options,
+    format_rollout_command,
+)
 from zktui.operations.summary import OperationPreview, OperationResult
 from zktui.safety.model.finding import Finding, FindingLevel
 from zktui.util.document import FAILED, Fields, Paragraph, Styled, TextStyle, build_section
@@ -46,10 +49,8 @@ def build_deploy_preview(plan: DeployPlan, *, diff_only: bool = False) -> Operat
     return OperationPreview(
         summary=" ".join(sentences),
         details=(build_section("", objects),),
-        obstacles=plan.obstacles,
-        findings=(*plan.findings, *warnings),
-        confirmation=plan.confirmation,
-        can_start=plan.fatal_obstacle is None and not diff_only,
+        review=replace(plan.review, findings=(*plan.review.findings, *warnings)),
+        has_change=not diff_only,
     )
 
 
@@ -87,8 +88,8 @@ def build_deploy_result(plan: DeployPlan, result: DeployResult) -> OperationResu
             text = f"{cause} while waiting for the members of {namespace}/{name}. All objects were applied."
 
     if result.needs_restart:
-        waivers = Waivers(overridden=list_resume_obstacles(result.snapshot))
-        restart = format_rollout_command("restart", name, namespace, waivers)
+        options = build_resume_options(result.snapshot, plan.review.options)
+        restart = format_rollout_command("restart", name, namespace, options)
         steps.append(("Restart the members to load the changed ConfigMap", restart))
 
     reasons = (Paragraph(reason, FAILED, indent=1) for reason in result.unready_reasons)
@@ -108,8 +109,7 @@ def _build_partial_result(plan: DeployPlan, result: DeployResult) -> OperationRe
     steps: list[tuple[str, str]] = []
     if plan.replaces_members:
         notes.append("The rollout is paused. No member will be restarted.")
-        waivers = Waivers(acknowledged=build_deploy_preview(plan).stop_codes, overridden=plan.obstacles)
-        resume = format_rollout_command("resume", plan.spec.name, plan.spec.namespace, waivers)
+        resume = format_rollout_command("resume", plan.spec.name, plan.spec.namespace, plan.review.options)
         steps.append(("Resume the rollout", resume))
     details = (build_section("", (Paragraph(note, indent=1) for note in notes)), build_next_steps(steps))
     return OperationResult(succeeded=False, text=text, details=details, is_unknown=result.is_unknown)

@@ -5,17 +5,18 @@ from typing import NamedTuple
 
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.operations.rollout.member_order import describe_quorum, list_outdated, plan_order
-from zktui.operations.rollout.preconditions import NO_WAIVERS, format_rollout_command
+from zktui.operations.rollout.preconditions import format_rollout_command, is_update_open
 from zktui.operations.rollout.result import AbortCause, RolloutResult, RolloutStatus
 from zktui.operations.rollout.revisions import Revision
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
-from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, is_update_open
+from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan
 from zktui.operations.rollout.wait import is_ensemble_healthy
-from zktui.operations.summary import ObstacleCode, OperationPreview, OperationResult
+from zktui.operations.summary import OperationPreview, OperationResult
 from zktui.safety.gates.splits import find_split_stop
+from zktui.safety.model.options import DEFAULT_OPTIONS
+from zktui.safety.model.ways import Restart
 from zktui.safety.monitor.quorum_tally import describe_quorum_loss
-from zktui.safety.snapshot.dependencies import Restart
 from zktui.util.document import (
     FAILED,
     Block,
@@ -79,7 +80,7 @@ def build_status_preview(snapshot: RolloutSnapshot) -> OperationPreview:
     sts = snapshot.statefulset
     name = f"{snapshot.ensemble.namespace}/{snapshot.ensemble.name}"
     if snapshot.failed:
-        return OperationPreview(f"Rollout status of {name} is unknown: {to_sentence(snapshot.error)}", can_start=False)
+        return OperationPreview(f"Rollout status of {name} is unknown: {to_sentence(snapshot.error)}", has_change=False)
 
     outdated = list_outdated(snapshot, min_ordinal=0)
     partition = f", partition {sts.partition}" if sts.partition else ""
@@ -100,7 +101,7 @@ def build_status_preview(snapshot: RolloutSnapshot) -> OperationPreview:
             build_section("", _build_member_table(snapshot)),
             build_section("", _describe_split(snapshot, outdated)),
         ),
-        can_start=False,
+        has_change=False,
     )
 
 
@@ -109,7 +110,7 @@ def _describe_split(snapshot: RolloutSnapshot, outdated: Sequence[Member]) -> It
     stop = find_split_stop(snapshot.cluster_snapshot, snapshot.ensemble, pods, Restart.UPDATE)
     if stop is None or stop.needs_acknowledgment:
         return
-    yield Paragraph(f"{to_sentence(stop.text)} {stop.remedy.removesuffix(stop.command).rstrip()}", FAILED)
+    yield Paragraph(f"{to_sentence(stop.text)} {stop.advice}", FAILED)
     if stop.command:
         yield Command(stop.command, indent=2)
 
@@ -176,23 +177,15 @@ def _build_member_table(snapshot: RolloutSnapshot) -> Table:
 
 
 def build_update_preview(plan: UpdatePlan) -> OperationPreview:
-    fatal = plan.fatal_obstacle
-    snapshot = plan.snapshot
-    if fatal is not None and fatal.code is ObstacleCode.NO_CHANGE:
-        return OperationPreview(f"Nothing to do. {to_sentence(fatal.text)} {fatal.hint}".rstrip(), can_start=False)
+    if plan.no_change_reason:
+        return OperationPreview(f"Nothing to do. {plan.no_change_reason}", has_change=False)
 
+    snapshot = plan.snapshot
     details = [build_section("Changes", map(Paragraph, plan.changes))]
     if snapshot is not None and not snapshot.failed:
-        details.append(build_section("Order", Paragraph(plan.order) if fatal is None else None))
+        details.append(build_section("Order", None if plan.review.blockers else Paragraph(plan.order)))
         details.append(build_section("Members", Paragraph(describe_quorum(snapshot)), _build_member_table(snapshot)))
-    return OperationPreview(
-        summary=_summarize_update(plan),
-        details=tuple(details),
-        obstacles=plan.obstacles,
-        findings=plan.findings,
-        confirmation=plan.confirmation,
-        can_start=fatal is None,
-    )
+    return OperationPreview(_summarize_update(plan), tuple(details), plan.review)
 
 
 def _summarize_update(plan: UpdatePlan) -> str:
@@ -218,6 +211,10 @@ class _NextStep(NamedTuple):
     action: str
     verb: str
     """The subcommand of `zktui rollout`."""
+
+    @property
+    def restarts_members(self) -> bool:
+        return self.verb in ("resume", "undo")
 
 
 _CHECK_STEP = _NextStep("Check the rollout", "status")
@@ -305,17 +302,17 @@ def _list_steps(result: RolloutResult) -> list[_NextStep]:
 def _build_rollout_steps(
     steps: Sequence[_NextStep], result: RolloutResult, name: str, namespace: str
 ) -> tuple[Section, ...]:
-    """List the commands with the flags without which they would be refused, and say what --override accepts."""
+    """List the commands with the options without which they would be refused, and say what those accept."""
     commands: list[tuple[str, str]] = []
-    overridden: list[str] = []
     for step in steps:
-        waivers = result.waivers if step.verb in ("resume", "undo") else NO_WAIVERS
-        commands.append((step.action, format_rollout_command(step.verb, name, namespace, waivers)))
-        overridden += [to_sentence(obstacle.text) for obstacle in waivers.overridden]
+        options = result.resume_options if step.restarts_members else DEFAULT_OPTIONS
+        commands.append((step.action, format_rollout_command(step.verb, name, namespace, options)))
 
-    reasons = " ".join(dict.fromkeys(overridden))
-    note = Paragraph(f"--override accepts this: {reasons} Each restart is still checked.", indent=1)
-    return build_next_steps(commands), build_section("", note if reasons else None)
+    note = None
+    if result.resume_stops and any(step.restarts_members for step in steps):
+        reasons = " ".join(to_sentence(stop.text) for stop in result.resume_stops)
+        note = Paragraph(f"The options accept this: {reasons} Each restart is still checked.", indent=1)
+    return build_next_steps(commands), build_section("", note)
 
 
 def _iter_statistics(result: RolloutResult) -> Iterator[tuple[str, str]]:

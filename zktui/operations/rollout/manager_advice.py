@@ -76,8 +76,8 @@ def _suggest_change(manager: Manager, plan: UpdatePlan, timestamp: float) -> _Su
     if plan.snapshot is None or request.action not in (UpdateAction.RESTART, UpdateAction.SET_RESOURCES):
         return _Suggestion()
 
-    cost = describe_restart_cost(plan.snapshot.members, plan.snapshot.config, plan.findings)
-    if request.action is UpdateAction.RESTART and not (cost or plan.obstacles):
+    cost = describe_restart_cost(plan.snapshot.members, plan.snapshot.config, plan.review.findings)
+    if request.action is UpdateAction.RESTART and not (cost or plan.review.problems):
         arguments = manager.build_restart_arguments(plan.ensemble.owner_names[0], timestamp)
         if arguments:
             return _Suggestion(kubectl_arguments=arguments)

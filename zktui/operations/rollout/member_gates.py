@@ -1,35 +1,39 @@
 """When a rolling update may replace a member, and when that member counts as back."""
 
-from zktui.core.kube.availability import describe_not_yet_available, find_pods_not_yet_available
+from collections.abc import Collection
+
+from zktui.core.kube.availability import find_pods_not_yet_available
 from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.ensemble_health import HealthFault
+from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Member
-from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import AbortCause, RolloutAbortedError
-from zktui.operations.rollout.snapshot import RolloutSnapshot
-from zktui.operations.summary import ObstacleCode
-from zktui.safety.gates.evaluate import MovedMember
-from zktui.safety.gates.restart_checks import RESTART_CODES, check_restarts, require_acknowledged
+from zktui.operations.rollout.snapshot import RolloutSnapshot, summarize_snapshot
+from zktui.safety.gates.request import MovedMember
+from zktui.safety.gates.return_in_place import iter_data_losses
 from zktui.safety.gates.splits import describe_split_ending, find_split_stop
 from zktui.safety.lease.lock import LeaseLock
-from zktui.safety.model.errors import RunStartError, UnacknowledgedFindingError
-from zktui.safety.model.finding import FindingLevel
+from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.finding import OUTAGE_CODE, Finding, FindingLevel
 from zktui.safety.model.gate import Gate, GateName, GateStatus
-from zktui.safety.model.options import StopOptions
+from zktui.safety.model.review import Review
+from zktui.safety.model.stop import Stop
+from zktui.safety.model.ways import Way
 from zktui.safety.monitor.member_monitor import MemberMonitor
-from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.review.gate_findings import build_gate_stop
+from zktui.util.structs import replace
+from zktui.util.text import capitalize_first
 
 
 class MemberGates:
-    """Applies the gates of a maintenance, and the StatefulSet controller's own rules, to a rolling update."""
+    """Applies the gates to a rolling update, under the options and the accepted disruptions of its review."""
 
-    def __init__(
-        self, monitor: MemberMonitor, lease: LeaseLock, *, dwell: float | None, waivers: Waivers, rollback: bool
-    ) -> None:
+    def __init__(self, monitor: MemberMonitor, lease: LeaseLock, review: Review, way: Way) -> None:
         self._monitor = monitor
         self._lease = lease
-        self._dwell_override = dwell
-        self._waivers = waivers
-        self._rollback = rollback
+        self._way = way
+        self._options = review.options
+        self._accepted_disruptions = review.accepted_disruptions
         self._lease_valid = False
         """Whether the Lease was renewed for the last snapshot, so that a change may be based on it."""
         self.evicted: set[str] = set()
@@ -42,65 +46,74 @@ class MemberGates:
         except RunStartError as error:
             raise RolloutAbortedError(AbortCause.LEASE, error.message.rstrip(".")) from error
 
+    async def read_snapshot(self, storage_max_age: float | None, replaced: Collection[str]) -> RolloutSnapshot:
+        """Poll the ensemble. Only with `storage_max_age` does that read all that a member's gates need.
+
+        `replaced` names the pods that have been replaced once.
+        """
+        monitor = self._monitor
+        pods = monitor.snapshot.get_member_pods(monitor.ensemble)
+        if storage_max_age is None:
+            await monitor.poll()
+        else:
+            revision = monitor.ensemble.statefulset.update_revision
+            remaining = [pod for pod in pods if pod.name not in replaced or pod.revision != revision]
+            await monitor.poll_for_stop(self._way, remaining, self._options, storage_max_age=storage_max_age)
+
+        snapshot = summarize_snapshot(monitor)
+        if snapshot.quorum.health is QuorumHealth.QUORUM:  # From now on, there is a quorum to lose.
+            acknowledged = self._options.acknowledged - {HealthFault.NO_QUORUM, HealthFault.UNKNOWN}
+            self._options = replace(self._options, acknowledged=acknowledged)
+        return snapshot
+
+    @property
+    def is_repairing_outage(self) -> bool:
+        """Whether the user has accepted that there is no quorum, and there has been none since."""
+        return self._options.accepts(HealthFault.NO_QUORUM)
+
     @property
     def stabilization_seconds(self) -> float:
-        return self._monitor.ensemble.stabilization_period if self._dwell_override is None else self._dwell_override
+        dwell = self._options.dwell
+        return self._monitor.ensemble.stabilization_period if dwell is None else dwell
 
     def find_closed_gate(self, snapshot: RolloutSnapshot, member: Member) -> Gate | None:
         """Return the first gate that keeps this member from being replaced now.
 
-        Raises `RolloutAbortedError` at a stop for data loss or a split that was not acknowledged.
+        Raises `RolloutAbortedError` for what no wait changes: a split, a loss of data, or an outage.
         """
         self._refuse_split(snapshot, member)
         if not self._lease_valid:
             return Gate(GateName.ALONE, GateStatus.WAITING, "cannot renew the Lease", snapshot.at)
 
-        for gate in self._evaluate_shared_gates(snapshot, member):
-            if not gate.is_open:
-                return gate
-
-        # The controller would wait for such a member, and then act on a decision as old as that wait.
-        pods = [other.pod for other in snapshot.members]
-        if unavailable := describe_not_yet_available(snapshot.statefulset, pods, member.pod.uid):
-            return Gate(GateName.NO_ROLLOUT, GateStatus.WAITING, unavailable, snapshot.at)
-
-        try:
-            findings = check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, (member.pod,))
-            require_acknowledged(findings, self._waivers.acknowledged)
-        except UnacknowledgedFindingError as error:
-            message = f"{error.message} {error.hint}".rstrip(".")
-            raise RolloutAbortedError(AbortCause.UNACKNOWLEDGED, message) from error
-        return None
-
-    @property
-    def _acknowledged(self) -> frozenset[str]:
-        acknowledged = self._waivers.acknowledged
-        return acknowledged | RESTART_CODES if self._rollback else acknowledged
+        closed = [gate for gate in self._evaluate_gates(snapshot, member) if not gate.is_open]
+        # The PDB's comes last, because any other also explains why it allows no disruption.
+        gate = min(closed, key=lambda gate: gate.name is GateName.BUDGET, default=None)
+        if gate is not None and gate.code == OUTAGE_CODE:
+            raise _build_refusal(build_gate_stop(gate))
+        if gate is not None and gate.name is GateName.SCHEDULABLE:
+            for loss in iter_data_losses(snapshot.cluster_snapshot, snapshot.ensemble, member.pod, self._way):
+                if not self._options.accepts(loss.code):
+                    raise _build_refusal(loss)
+        return gate
 
     def _refuse_split(self, snapshot: RolloutSnapshot, member: Member) -> None:
-        """End the rollout instead of waiting at the quorum gate, because no wait changes a voter list."""
+        acknowledged = self._options.acknowledged | Stop(self._way).waived_codes
         pods = (member.pod,)
-        stop = find_split_stop(snapshot.cluster_snapshot, snapshot.ensemble, pods, Restart.UPDATE, self._acknowledged)
+        stop = find_split_stop(snapshot.cluster_snapshot, snapshot.ensemble, pods, self._way.restart, acknowledged)
         if stop is not None and stop.level is FindingLevel.STOP:
             raise RolloutAbortedError(AbortCause.SPLIT_POSSIBLE, describe_split_ending(stop))
 
-    def _evaluate_shared_gates(self, snapshot: RolloutSnapshot, member: Member) -> tuple[Gate, ...]:
-        waivers = self._waivers
-        accept_outage = any(obstacle.code is ObstacleCode.OUTAGE for obstacle in waivers.overridden)
-        return self._monitor.evaluate_gates(
-            member.pod,
-            StopOptions(
-                accept_outage=accept_outage,
-                spare=waivers.spare,
-                dwell=self.stabilization_seconds,
-                acknowledged=self._acknowledged,
-            ),
-            self._lease,
+    def _evaluate_gates(self, snapshot: RolloutSnapshot, member: Member) -> tuple[Gate, ...]:
+        # With a stabilization period of its own, the gate does not wait for DNS caches before the leader.
+        options = replace(self._options, dwell=self.stabilization_seconds)
+        request = replace(
+            self._monitor.build_gate_input(member.pod, self._way, options, [self._lease]),
             # A member that does not come up on the new template keeps that template from reaching healthy members.
             moved=self._list_updated(snapshot) if snapshot.is_healthy(member) else (),
             evicted=frozenset(self.evicted),
-            accepted_disruptions=frozenset(obstacle.subject for obstacle in waivers.overridden),
+            accepted_disruptions=self._accepted_disruptions,
         )
+        return self._monitor.evaluate_gates(request)
 
     def _list_updated(self, snapshot: RolloutSnapshot) -> tuple[MovedMember, ...]:
         """Return the members that have the new template, in the form that the settled gate takes."""
@@ -115,3 +128,7 @@ class MemberGates:
         """Return whether the pod has served for the stabilization period, and the controller counts it as available."""
         unavailable = find_pods_not_yet_available(snapshot.statefulset, [member.pod for member in snapshot.members])
         return self._monitor.has_rejoined(pod, self.stabilization_seconds) and pod not in unavailable
+
+
+def _build_refusal(stop: Finding) -> RolloutAbortedError:
+    return RolloutAbortedError(AbortCause.UNACKNOWLEDGED, f"{stop.text}. {capitalize_first(stop.remedy)}")

@@ -1,4 +1,4 @@
-"""Chooses the next member to replace in a rolling update. The shared gates decide when it may be replaced."""
+"""Chooses the next member to replace in a rolling update. The gates decide when it may be replaced."""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -59,6 +59,16 @@ def find_member_to_repair(snapshot: RolloutSnapshot, candidates: Sequence[Member
         if not snapshot.is_healthy(member) and may_help:
             return member
     return None
+
+
+def order_members(snapshot: RolloutSnapshot, outdated: Sequence[Member], *, rollback: bool) -> list[Member]:
+    """Return these members, given from the highest ordinal down, in the order in which they are first restarted."""
+    if snapshot.statefulset.update_strategy == "OnDelete":
+        names = plan_order(snapshot, outdated, on_delete=True).names
+        return sorted(outdated, key=lambda member: names.index(member.pod.name))
+    lower = outdated[1:]
+    broken = [member for member in reversed(lower) if find_member_to_repair(snapshot, [member], rollback=rollback)]
+    return [*broken, *(member for member in outdated if member not in broken)]
 
 
 def describe_order(snapshot: RolloutSnapshot, outdated: Sequence[Member], *, rollback: bool) -> str:

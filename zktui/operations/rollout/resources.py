@@ -51,6 +51,21 @@ def build_resources_patch(container: str, requirements: ResourceRequirements) ->
     return {"spec": {"template": {"spec": {"containers": [change]}}}}
 
 
+def apply_resources(statefulset: Unstructured, container: str, requirements: ResourceRequirements) -> Unstructured:
+    """Return the pod template that the StatefulSet has after the patch of `build_resources_patch`."""
+
+    def change(item: Unstructured) -> Unstructured:
+        resources = get_mapping(item, "resources")
+        requests = {**get_mapping(resources, "requests"), **requirements.requests}
+        limits = {**get_mapping(resources, "limits"), **requirements.limits}
+        return {**item, "resources": {**resources, "requests": requests, "limits": limits}}
+
+    template = get_mapping(statefulset, "spec", "template")
+    spec = get_mapping(template, "spec")
+    containers = [change(item) if item.get("name") == container else item for item in get_objects(spec, "containers")]
+    return {**template, "spec": {**spec, "containers": containers}}
+
+
 def find_template_container(statefulset: Unstructured, name: str) -> Unstructured | None:
     containers = get_objects(statefulset, "spec", "template", "spec", "containers")
     return next((container for container in containers if get_text(container, "name") == name), None)

@@ -4,11 +4,12 @@ import enum
 
 from msgspec import Struct
 
-from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers
 from zktui.operations.rollout.takeover import (
     Takeover,
 )
 from zktui.safety.model.client_sessions import SessionCount
+from zktui.safety.model.finding import Finding
+from zktui.safety.model.options import DEFAULT_OPTIONS, StopOptions
 
 
 class RolloutStatus(enum.StrEnum):
@@ -90,8 +91,10 @@ class RolloutResult(Struct, frozen=True):
     """False if the rollout ended before it changed the StatefulSet."""
     paused: bool = False
     """Whether zktui's partition was left in place."""
-    waivers: Waivers = NO_WAIVERS
-    """The exceptions that a resume or an undo needs in the state in which the rollout ended."""
+    resume_options: StopOptions = DEFAULT_OPTIONS
+    """The options that a resume or an undo needs in the state in which the rollout ended."""
+    resume_stops: tuple[Finding, ...] = ()
+    """What those options accept about that state."""
     sessions: SessionCount | None = None
     """None if the rollout ended before it changed the StatefulSet."""
     is_resumable: bool = True

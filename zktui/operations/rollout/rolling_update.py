@@ -2,7 +2,7 @@
 
 The StatefulSet controller ignores PDBs when it replaces pods, and under Parallel it deletes all old pods that are not
 Ready at once (seen on Kubernetes 1.37). The update is therefore held by its partition from the start, and released one
-ordinal at a time, only while the shared quorum, settled and alone gates are open (`maintenance.gates`).
+ordinal at a time, only while the next member's gates are open (`safety.gates`).
 
 Under OnDelete this module evicts the members one by one, the leader last. The Lease is held throughout, so that no
 other run moves members. If another client changes the partition, the strategy or the template, this module only
@@ -20,9 +20,8 @@ from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.managers import find_manager
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.unstructured import Unstructured
-from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
-from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
+from zktui.core.zookeeper.types import Ensemble, Member, ServerMode, parse_ordinal
 from zktui.operations.rollout.apply import ApplyResult
 from zktui.operations.rollout.member_gates import MemberGates
 from zktui.operations.rollout.member_order import (
@@ -38,7 +37,11 @@ from zktui.operations.rollout.partition import (
     get_original_partition,
     is_paused,
 )
-from zktui.operations.rollout.preconditions import NO_WAIVERS, Waivers, is_resumable, list_resume_obstacles
+from zktui.operations.rollout.preconditions import (
+    build_resume_options,
+    is_resumable,
+    list_resume_stops,
+)
 from zktui.operations.rollout.progress import RolloutProgress
 from zktui.operations.rollout.result import (
     ABORT_STATUSES,
@@ -48,7 +51,7 @@ from zktui.operations.rollout.result import (
     RolloutResult,
     RolloutStatus,
 )
-from zktui.operations.rollout.snapshot import POLL_INTERVAL, RolloutClients, RolloutSnapshot, take_snapshot
+from zktui.operations.rollout.snapshot import POLL_INTERVAL, RolloutClients, RolloutSnapshot
 from zktui.operations.rollout.takeover import (
     ChangeOutcome,
     Takeover,
@@ -59,15 +62,18 @@ from zktui.operations.summary import ProgressEvent, ProgressKind
 from zktui.safety.gates.data_loss import format_data_loss_code, is_only_copy
 from zktui.safety.gates.member_health import describe_difference, describe_ending
 from zktui.safety.gates.phrases import describe_budget, describe_sync_state
+from zktui.safety.gates.quorum_rule import is_possibly_serving
 from zktui.safety.gates.splits import describe_split_ending, find_two_leaders_stop
 from zktui.safety.lease.holder import OperationKind, format_holder, generate_run_id
 from zktui.safety.lease.lock import LeaseLock
 from zktui.safety.model.errors import LeaseDeniedError, RunStartError
 from zktui.safety.model.gate import Gate, GateStatus
+from zktui.safety.model.review import NO_REVIEW, Review
+from zktui.safety.model.ways import Way
 from zktui.safety.monitor.member_monitor import create_monitor
 from zktui.safety.monitor.session_counter import SessionCounter
+from zktui.safety.review.gate_findings import describe_remedy
 from zktui.safety.snapshot.restart_facts import STORAGE_MAX_AGE
-from zktui.util.structs import replace
 from zktui.util.text import format_count, format_duration, join_names
 
 MEMBER_TIMEOUT = 300.0
@@ -107,31 +113,29 @@ class RollingUpdate:
         on_progress: Callable[[ProgressEvent], None],
         *,
         timeout: float = MEMBER_TIMEOUT,
-        dwell: float | None = None,
         lease: LeaseLock | None = None,
         should_stop: Callable[[], bool] = lambda: False,
         should_wait: Callable[[], bool] = lambda: False,
-        waivers: Waivers = NO_WAIVERS,
-        rollback: bool = False,
+        review: Review = NO_REVIEW,
+        way: Way = Way.REVISION,
     ) -> None:
         """Prepare the update.
 
-        `timeout` is the seconds allowed for each member. `dwell` is the stabilization period, for which a member must
-        serve before the next is replaced. Pass `lease` if it is already held. Once `should_stop` returns True, the
-        update ends after the step in progress. While `should_wait` does, no member is restarted, and no time counts
-        toward the timeout. `rollback` marks an update to an earlier template.
+        `timeout` is the seconds allowed for each member. Pass `lease` if it is already held. Once `should_stop` returns
+        True, the update ends after the step in progress. While `should_wait` does, no member is restarted, and no time
+        counts toward the timeout. `review` has what the user has accepted.
         """
         self._clients = clients
         self._on_progress = on_progress
         self._timeout = timeout
-        self._waivers = waivers
-        self._rollback = rollback
+        self._options = review.options
+        self._rollback = way is Way.ROLLBACK
         self._monitor = create_monitor(clients, ensemble)
-        self._monitor.compares_data = DATA_DIFFERS not in waivers.acknowledged
+        self._monitor.compares_data = review.options.compares_data
         self._should_stop = should_stop
         self._should_wait = should_wait
         self._lease = lease or create_lease_lock(clients, ensemble, self._emit)
-        self._gates = MemberGates(self._monitor, self._lease, dwell=dwell, waivers=waivers, rollback=rollback)
+        self._gates = MemberGates(self._monitor, self._lease, review, way)
         self._target = RolloutTarget(ensemble, clients.objects)
         self._takeover: Takeover | None = None
         self._sessions = SessionCounter(clients.members, clients.clock, clients.logs, ensemble)
@@ -139,6 +143,8 @@ class RollingUpdate:
         self._replaced: list[str] = []
         self._moved: set[str] = set()
         """Names of the pods that were deleted, including those that a repair recreated at an older revision."""
+        self._without_quorum: list[tuple[PodKey, Watermark | None]] = []
+        """The pods whose successors run, and can rejoin only once further members have been repaired."""
         self._restarting: NamespacedName | None = None
         self._min_ordinal = 0
         """The lowest ordinal to replace. The StatefulSet's own partition keeps those below it."""
@@ -147,7 +153,7 @@ class RollingUpdate:
         """Apply a strategic merge patch to the StatefulSet and roll it out. With None, continue the open update.
 
         `applied` is the result of a deploy that has just held the update and changed the template. The caller must
-        check the preconditions first (`find_obstacles`). Never raises.
+        have had the update reviewed. Never raises.
         """
         started_at = self._clients.clock.now()
         try:
@@ -186,7 +192,8 @@ class RollingUpdate:
             takeover=self._takeover,
             changed=changed,
             paused=is_paused(self._target.document),
-            waivers=replace(self._waivers, overridden=list_resume_obstacles(last)),
+            resume_options=build_resume_options(last, self._options),
+            resume_stops=list_resume_stops(last),
             sessions=self._progress.count_sessions() if changed else None,
             is_resumable=cause not in SPLIT_CAUSES and (last is None or is_resumable(last)),
         )
@@ -225,6 +232,8 @@ class RollingUpdate:
             self._emit(describe_order(snapshot, outdated, rollback=self._rollback), kind=ProgressKind.DETAIL)
         while await self._replace_next():
             pass
+        for pod, watermark in self._without_quorum:
+            await self._wait_for_rejoin(pod, watermark)
 
         if not on_delete:
             await self._target.patch(build_release_patch(self._target.document))
@@ -311,7 +320,8 @@ class RollingUpdate:
             attempt.status = snapshot.error or "The StatefulSet controller has not observed the change"
 
     def _report_closed_gate(self, attempt: _Attempt, member: str, gate: Gate) -> None:
-        remedy = f" ({gate.remedy})" if gate.remedy else ""
+        advice = describe_remedy(gate) if gate.code is not None else gate.remedy
+        remedy = f" ({advice})" if advice else ""
         message = f"{member} is waiting for check '{gate.name.label}': {gate.evidence}{remedy}"
         topic = f"{member} {gate.name} {gate.status}"
         kind = ProgressKind.STEP if gate.status is GateStatus.BLOCKED else ProgressKind.DETAIL
@@ -343,10 +353,11 @@ class RollingUpdate:
             return
 
         # Under OrderedReady the controller waits for an unready pod, even for the one that it has to replace.
-        stuck = sts.pod_management == "OrderedReady" and not pod.ready
+        # Without a quorum, it waits for the other pods.
+        stuck = (sts.pod_management == "OrderedReady" and not pod.ready) or self._gates.is_repairing_outage
         if on_delete or repair or stuck:
             if attempt.may_evict and not pod.is_terminating:
-                await self._evict(pod, attempt)
+                await self._evict(pod, attempt, is_serving=is_possibly_serving(member))
             return
 
         unready = [other.pod.name for other in snapshot.members if other is not member and not other.pod.ready]
@@ -366,7 +377,7 @@ class RollingUpdate:
         untried = [member for member in lower if member.pod.name not in self._moved]
         return find_member_to_repair(snapshot, untried, rollback=self._rollback) or highest
 
-    async def _evict(self, pod: Pod, attempt: _Attempt) -> None:
+    async def _evict(self, pod: Pod, attempt: _Attempt, *, is_serving: bool) -> None:
         """Send one eviction. It is not repeated if its reply is lost, because the next polls show the outcome."""
         reply = await self._clients.cluster.evict(pod.key)
         if not isinstance(reply, Rejection) or reply.is_not_found:
@@ -377,7 +388,7 @@ class RollingUpdate:
             return
 
         delete_command = command_hints.format_kubectl("delete", "pod", pod.name, namespace=pod.namespace)
-        hint = "" if self._target.partition is None else f". To delete the pod manually: {delete_command}"
+        hint = "" if is_serving else f". To delete the pod manually: {delete_command}"
         rejection = reply.message.rstrip(".") + hint
         if reply.code == 429:
             self._report_waiting(attempt, f"Eviction of {pod.name} refused, retrying: {rejection}", pod.name)
@@ -404,6 +415,7 @@ class RollingUpdate:
         name = old.name
         self._restarting = (old.namespace, name)
         started_at = self._clients.clock.now()
+        looking_since: float | None = None
         while True:
             snapshot = await self._poll()
             member = snapshot.find_member(name)
@@ -418,6 +430,15 @@ class RollingUpdate:
                     self._record_rejoin(snapshot, successor, started_at)
                     return
 
+            if not self._awaits_other_repairs(snapshot, successor):
+                looking_since = None
+            elif looking_since is None:
+                looking_since = snapshot.at
+            elif snapshot.at - looking_since >= self._gates.stabilization_seconds:
+                self._emit(f"{name} runs, and has no quorum without further members", name)
+                self._without_quorum.append((old, watermark))
+                return
+
             timeout = self._timeout
             if successor is not None and self._monitor.has_rejoined(successor.pod):
                 timeout += self._gates.stabilization_seconds + snapshot.statefulset.min_ready_seconds
@@ -428,10 +449,16 @@ class RollingUpdate:
             self._emit(f"Waiting for {name} to rejoin: {state}", name, ProgressKind.WAIT)
             await self._sleep_or_stop()
 
+    def _awaits_other_repairs(self, snapshot: RolloutSnapshot, successor: Member | None) -> bool:
+        """Return whether the new server looks for a leader that only the replacement of other members can bring."""
+        if successor is None or successor.role is not ServerMode.LOOKING or not self._gates.is_repairing_outage:
+            return False
+        return any(member is not successor for member in list_outdated(snapshot, self._min_ordinal))
+
     def _record_rejoin(self, snapshot: RolloutSnapshot, member: Member, started_at: float) -> None:
         name = member.pod.name
         self._restarting = None
-        if not snapshot.is_outdated(member):
+        if not snapshot.is_outdated(member) and name not in self._replaced:
             self._replaced.append(name)
         state = describe_sync_state(is_compared=self._monitor.compares_data)
         text = f"{name} rejoined, {state} ({format_duration(self._clients.clock.now() - started_at)})"
@@ -451,7 +478,7 @@ class RollingUpdate:
         """Report any loss from the only copy of the data. Aborts the rollout unless that loss was acknowledged."""
         if check.warning:
             self._emit(f"Warning: {pod.name} may have lost data: {check.warning}.", pod.name)
-        if check.loss and format_data_loss_code(pod) not in self._waivers.acknowledged:
+        if check.loss and not self._options.accepts(format_data_loss_code(pod)):
             message = f"{pod.name} has lost data: {check.loss}. Restore it from a backup"
             raise RolloutAbortedError(AbortCause.DATA_LOSS, message)
         if check.loss:
@@ -496,7 +523,7 @@ class RollingUpdate:
         return snapshot
 
     async def _observe(self, storage_max_age: float | None = None) -> RolloutSnapshot:
-        snapshot = await take_snapshot(self._monitor, self._clients.clock, storage_max_age, replaced=self._moved)
+        snapshot = await self._gates.read_snapshot(storage_max_age, replaced=self._moved)
         self._progress.record(snapshot, self._clients.clock.now())
         return snapshot
 

@@ -8,26 +8,23 @@ from msgspec import Struct
 
 from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
 from zktui.core.kube.api_resources import STATEFULSETS
-from zktui.core.kube.unstructured import Unstructured, get_mapping
+from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.rollout import deploy
 from zktui.operations.rollout.apply import ApplyResult
 from zktui.operations.rollout.deploy import DeployPlan, DeployResult
-from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.manager_advice import check_manager
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.partition import build_forget_patch, get_original_partition, get_partition, is_paused
 from zktui.operations.rollout.preconditions import (
-    NO_WAIVERS,
-    Waivers,
-    find_obstacles,
-    find_split_obstacle,
-    format_resume_command,
+    build_read_stop,
+    build_resume_options,
+    check_earlier_rollout,
     is_resumable,
-    list_resume_obstacles,
-    obstacle_from_reply,
+    list_resume_stops,
 )
 from zktui.operations.rollout.result import AbortCause, RolloutResult, RolloutStatus
+from zktui.operations.rollout.review import build_replacement, list_replaced_pods
 from zktui.operations.rollout.revisions import Revision, list_revisions
 from zktui.operations.rollout.rolling_update import MEMBER_TIMEOUT, RollingUpdate
 from zktui.operations.rollout.snapshot import (
@@ -36,6 +33,7 @@ from zktui.operations.rollout.snapshot import (
     RolloutSnapshot,
     read_snapshot,
     read_stable_snapshot,
+    summarize_snapshot,
 )
 from zktui.operations.rollout.update_plan import (
     UpdateAction,
@@ -43,11 +41,15 @@ from zktui.operations.rollout.update_plan import (
     UpdateRequest,
     build_update_plan,
     find_foreign_pause,
-    is_update_open,
+    refuse_update,
 )
-from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent
-from zktui.safety.gates.restart_checks import RESTART_CODES, require_acknowledged
-from zktui.safety.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
+from zktui.operations.summary import ProgressEvent, build_read_only_stop
+from zktui.safety.gates.splits import find_final_stop
+from zktui.safety.model.errors import READ_ONLY_REASON, ReadOnlyError, RunStartError
+from zktui.safety.model.options import DEFAULT_OPTIONS, StopOptions
+from zktui.safety.model.review import Review
+from zktui.safety.review.request import StopRequest
+from zktui.safety.review.reviewer import StopReviewer
 from zktui.util.structs import replace
 from zktui.util.text import format_duration
 
@@ -73,7 +75,7 @@ class RolloutService:
         self.clients = replace(clients, read_only=read_only)
         self.read_only = read_only
         self.read_only_reason = read_only_reason
-        self._read_only_obstacle = Obstacle(ObstacleCode.READ_ONLY, read_only_reason.removesuffix("."))
+        self._read_only_review = Review(findings=(build_read_only_stop(read_only_reason),))
 
     async def read_overview(self, ensemble: Ensemble) -> RolloutOverview:
         snapshot, revisions = await asyncio.gather(
@@ -86,8 +88,11 @@ class RolloutService:
         ensemble: Ensemble,
         request: UpdateRequest,
         on_progress: Callable[[str], object] = lambda _: None,
+        *,
+        options: StopOptions = DEFAULT_OPTIONS,
+        plan_only: bool = False,
     ) -> UpdatePlan:
-        """Return the update's steps and obstacles.
+        """Return the update's steps and their review. With `plan_only`, read-only mode does not block it.
 
         `on_progress` receives the reason for any wait on the Lease.
         """
@@ -95,11 +100,9 @@ class RolloutService:
         action = request.action
         reply = await client.read(STATEFULSETS, ensemble.namespace, ensemble.name)
         if not isinstance(reply, Success):
-            obstacle = obstacle_from_reply(reply, f"StatefulSet {ensemble.name}")
-            return UpdatePlan(ensemble, request, obstacles=(obstacle,))
+            return refuse_update(ensemble, request, build_read_stop(reply, f"StatefulSet {ensemble.name}"))
 
-        ends_update = action in (UpdateAction.UNDO, UpdateAction.RESUME)
-        revisions = await list_revisions(client, ensemble.statefulset) if ends_update else None
+        revisions = await list_revisions(client, ensemble.statefulset) if action.ends_update else None
         snapshot = None if action is UpdateAction.PAUSE else await read_stable_snapshot(ensemble, self.clients)
         plan = build_update_plan(
             request,
@@ -109,69 +112,50 @@ class RolloutService:
             history=revisions,
             timestamp=self.clients.clock.timestamp(),
         )
-        if plan.fatal_obstacle is not None:
+        if plan.no_change_reason or plan.review.blockers:
             return plan
-        if self.read_only:
-            return replace(plan, obstacles=(self._read_only_obstacle,))
+        if self.read_only and not plan_only:
+            return replace(plan, review=self._read_only_review)
 
-        if snapshot is not None:  # A pause only keeps members from being stopped.
-            plan = await self._review(plan, reply.value, snapshot, on_progress)
-        warnings = check_manager(reply.value, self.clients.clock.timestamp(), plan)
-        return replace(plan, findings=(*warnings, *plan.findings))
+        if action is UpdateAction.PAUSE:  # A pause only keeps members from being stopped.
+            plan = replace(plan, review=Review(options))
+        else:
+            plan = replace(plan, review=await self._review(plan, reply.value, options, on_progress))
+        return replace(plan, review=plan.review.add(check_manager(reply.value, self.clients.clock.timestamp(), plan)))
 
     async def _review(
-        self,
-        plan: UpdatePlan,
-        statefulset: Unstructured,
-        snapshot: RolloutSnapshot,
-        on_progress: Callable[[str], object],
-    ) -> UpdatePlan:
-        action = plan.request.action
-        ends_update = action in (UpdateAction.UNDO, UpdateAction.RESUME)
-        obstacles = await find_obstacles(snapshot, self.clients, on_progress, allow_open_update=ends_update)
-        if pause := find_foreign_pause(statefulset, snapshot):
-            obstacles = tuple(
-                replace(obstacle, hint=pause.hint) if obstacle.code is ObstacleCode.UPDATE_IN_PROGRESS else obstacle
-                for obstacle in obstacles
-            )
-        if is_paused(statefulset) and not ends_update and not is_update_open(snapshot) and is_resumable(snapshot):
-            held = Obstacle(
-                ObstacleCode.HELD, "Rollouts are paused", f"Resume first: {format_resume_command(snapshot)}"
-            )
-            obstacles = (*obstacles, held)
+        self, plan: UpdatePlan, statefulset: Unstructured, options: StopOptions, on_progress: Callable[[str], object]
+    ) -> Review:
+        reviewer = StopReviewer(self.clients, plan.ensemble, read_only=self.read_only)
+        await reviewer.read(on_progress)
+        snapshot = summarize_snapshot(reviewer.monitor)
 
-        findings = await review_replacements(
-            self.clients,
-            snapshot,
-            get_original_partition(statefulset),
-            plan.revision,
-            template=get_mapping(plan.patch, "spec", "template") if action is UpdateAction.UNDO else None,
-            patch=plan.patch,
-            repairs=RESTART_CODES if plan.rollback else (),  # The template that it removes may be the greater danger.
-        )
-        if split := find_split_obstacle(findings):
-            return replace(plan, obstacles=(split,))
-        return replace(plan, obstacles=obstacles, findings=findings)
+        request = StopRequest(plan.way, options, build_replacement(self.clients, plan.template, plan.patch))
+        pods = list_replaced_pods(snapshot, plan.way, get_original_partition(statefulset), plan.revision)
+        review = await reviewer.review(request, pods)
+        if plan.request.action.ends_update or snapshot.failed or find_final_stop(review.findings):
+            return review
+
+        pause = find_foreign_pause(statefulset, snapshot)
+        advice = pause.advice if pause is not None else ""
+        return review.add(check_earlier_rollout(snapshot, is_paused=is_paused(statefulset), advice=advice))
 
     async def execute_update(
         self,
         plan: UpdatePlan,
-        confirmation: str,
         on_progress: Callable[[ProgressEvent], None],
         should_stop: Callable[[], bool] = _never,
         *,
         should_wait: Callable[[], bool] = _never,
         timeout: float = MEMBER_TIMEOUT,
-        dwell: float | None = None,
-        waivers: Waivers = NO_WAIVERS,
     ) -> RolloutResult:
         """Replace the members one by one until all have rejoined. After a stop, the remaining members stay held.
 
-        Raises `RunStartError` if nothing was started: `ConfirmationMissingError` if `confirmation` does not match the
-        plan's, and `UnacknowledgedFindingError` if `waivers` lacks the code of a stop.
+        Raises `RunStartError` if nothing was started, as for a stop that the review's options do not acknowledge.
         """
-        self._check_allowed(plan.fatal_obstacle, confirmation, plan.confirmation)
-        require_acknowledged(plan.findings, waivers.acknowledged)
+        self._check_allowed(plan.review)
+        if plan.no_change_reason:
+            raise RunStartError(plan.no_change_reason, "Nothing was changed.")
         if plan.request.action is UpdateAction.PAUSE:
             # Never cancel a change that is in flight.
             return await asyncio.shield(self._pause(plan, should_stop))
@@ -181,11 +165,10 @@ class RolloutService:
             self.clients,
             on_progress,
             timeout=timeout,
-            dwell=dwell,
             should_stop=should_stop,
             should_wait=should_wait,
-            waivers=replace(waivers, overridden=plan.obstacles),
-            rollback=plan.rollback,
+            review=plan.review,
+            way=plan.way,
         )
         return await rollout.run(plan.patch)
 
@@ -202,9 +185,13 @@ class RolloutService:
             condition = f", unless {plan.manager} resets it later" if plan.manager else ""
             message = f"Rollouts of {ensemble.name} are paused (partition {plan.replicas}){condition}."
             snapshot = await read_snapshot(ensemble, self.clients)
-            waivers = Waivers(overridden=list_resume_obstacles(snapshot))
             return RolloutResult(
-                RolloutStatus.DONE, message, seconds, waivers=waivers, is_resumable=is_resumable(snapshot)
+                RolloutStatus.DONE,
+                message,
+                seconds,
+                resume_options=build_resume_options(snapshot, plan.review.options),
+                resume_stops=list_resume_stops(snapshot),
+                is_resumable=is_resumable(snapshot),
             )
 
         if isinstance(reply, Rejection):
@@ -247,57 +234,43 @@ class RolloutService:
         spec: DeploySpec,
         on_progress: Callable[[str], object] = lambda _: None,
         *,
+        options: StopOptions = DEFAULT_OPTIONS,
         force: bool = False,
         preview_only: bool = False,
+        plan_only: bool = False,
     ) -> DeployPlan:
-        """Plan a deploy with dry runs. With `preview_only` it will not be executed, so no gate is checked."""
+        """Plan a deploy with dry runs. With `preview_only`, nothing is reviewed. `plan_only` is as for an update."""
+        is_refused = self.read_only and not (preview_only or plan_only)
         plan = await deploy.plan_deploy(
-            self.clients, spec, on_progress, force=force, preview_only=preview_only or self.read_only
+            self.clients, spec, on_progress, options, force=force, preview_only=preview_only or is_refused
         )
-        if self.read_only and not preview_only and plan.fatal_obstacle is None:
-            return replace(plan, obstacles=(self._read_only_obstacle,))
-        if split := find_split_obstacle(plan.findings):
-            return replace(plan, obstacles=(split,), findings=())
+        if is_refused and not plan.review.blockers:
+            return replace(plan, review=self._read_only_review)
+        if find_final_stop(plan.review.findings):
+            return plan
         live = next((result.before for result in plan.results if result.replaces_members), None) or {}
-        return replace(plan, findings=(*check_manager(live, self.clients.clock.timestamp()), *plan.findings))
+        return replace(plan, review=plan.review.add(check_manager(live, self.clients.clock.timestamp())))
 
     async def execute_deploy(
         self,
         plan: DeployPlan,
-        confirmation: str,
         on_applied: Callable[[ApplyResult], object],
         on_progress: Callable[[ProgressEvent], None],
         should_stop: Callable[[], bool] = _never,
         *,
         should_wait: Callable[[], bool] = _never,
         timeout: float = MEMBER_TIMEOUT,
-        dwell: float | None = None,
-        waivers: Waivers = NO_WAIVERS,
     ) -> DeployResult:
         """Apply each object, and wait until the members are in quorum. `on_applied` receives each object's result.
 
         Raises as `execute_update` does.
         """
-        self._check_allowed(plan.fatal_obstacle, confirmation, plan.confirmation)
-        require_acknowledged(plan.findings, waivers.acknowledged)
-        waivers = replace(waivers, overridden=plan.obstacles)
+        self._check_allowed(plan.review)
         return await deploy.execute_deploy(
-            self.clients,
-            plan,
-            on_applied,
-            on_progress,
-            should_stop,
-            should_wait=should_wait,
-            timeout=timeout,
-            dwell=dwell,
-            waivers=waivers,
+            self.clients, plan, on_applied, on_progress, should_stop, should_wait=should_wait, timeout=timeout
         )
 
-    def _check_allowed(self, fatal_obstacle: Obstacle | None, confirmation: str, expected: str) -> None:
+    def _check_allowed(self, review: Review) -> None:
         if self.read_only:
             raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
-        if fatal_obstacle is not None:
-            hint = f"{fatal_obstacle.hint} {fatal_obstacle.command or ''}".rstrip()
-            raise RunStartError(f"{fatal_obstacle.text}. Nothing was changed.", hint)
-        if confirmation != expected:
-            raise ConfirmationMissingError(f"Not confirmed. Type {expected} to confirm.", "Nothing was changed.")
+        review.require_start()

@@ -1,11 +1,10 @@
 """A fresh snapshot of an ensemble: its StatefulSet, its pods, and each member's report."""
 
-from collections.abc import Collection
-
 from msgspec import Struct
 
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient, PodExecutor
 from zktui.core.kube.objects import StatefulSet
+from zktui.core.zookeeper.ensemble_health import is_member_healthy
 from zktui.core.zookeeper.quorum import QuorumStatus
 from zktui.core.zookeeper.standalone import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, parse_ordinal
@@ -69,7 +68,7 @@ class RolloutSnapshot(Struct, frozen=True):
 
     def is_healthy(self, member: Member) -> bool:
         """Return whether the member is Ready and reports that it is serving."""
-        return member.pod.ready and self.is_serving(member)
+        return is_member_healthy(member)
 
     def is_outdated(self, member: Member) -> bool:
         """Return whether the member's pod was created from a template other than the newest."""
@@ -79,21 +78,20 @@ class RolloutSnapshot(Struct, frozen=True):
 
 async def read_snapshot(ensemble: Ensemble, clients: RolloutClients) -> RolloutSnapshot:
     """Read the ensemble once. Never raises."""
-    return await take_snapshot(create_monitor(clients, ensemble), clients.clock)
+    return await take_snapshot(create_monitor(clients, ensemble))
 
 
-async def take_snapshot(
-    monitor: MemberMonitor, clock: Clock, storage_max_age: float | None = None, replaced: Collection[str] = ()
-) -> RolloutSnapshot:
-    """Poll the monitor, and summarize its snapshot. `replaced` names the pods that are done. Never raises."""
-    moving_nodes = None
-    if replaced:
-        pods = monitor.snapshot.get_member_pods(monitor.ensemble)
-        moving_nodes = frozenset(pod.node for pod in pods if pod.name not in replaced)
-    cluster_snapshot = await monitor.poll(storage_max_age=storage_max_age, moving_nodes=moving_nodes)
+async def take_snapshot(monitor: MemberMonitor) -> RolloutSnapshot:
+    """Poll the monitor, and summarize its snapshot. Never raises."""
+    await monitor.poll()
+    return summarize_snapshot(monitor)
 
+
+def summarize_snapshot(monitor: MemberMonitor) -> RolloutSnapshot:
+    """Summarize the monitor's latest snapshot."""
+    cluster_snapshot = monitor.snapshot
     ensemble = monitor.ensemble
-    now = clock.now()
+    now = monitor.now()
     statefulset = cluster_snapshot.get_statefulset(ensemble)
     pods = cluster_snapshot.pods[ensemble.key]
     statefulsets = cluster_snapshot.statefulsets[ensemble.namespace].value or ()
@@ -109,7 +107,8 @@ async def take_snapshot(
     quorum = cluster_snapshot.evaluate_quorum(ensemble, now)
     error = ""
     if config is None and not quorum.voters:  # A single standalone server is a voter without a configuration.
-        error = describe_separate_servers(members) or cluster_snapshot.configs[ensemble.key].reason
+        config_read = cluster_snapshot.configs.get(ensemble.key)
+        error = describe_separate_servers(members) or (config_read.reason if config_read is not None else "")
     return RolloutSnapshot(
         at=cluster_snapshot.at,
         ensemble=ensemble,
@@ -124,8 +123,7 @@ async def take_snapshot(
 async def read_stable_snapshot(ensemble: Ensemble, clients: RolloutClients) -> RolloutSnapshot:
     """Return a snapshot in which every voter is serving, or else the last of a few attempts. Never raises.
 
-    A single late reply makes one member look unresponsive and another's report stale. A change is refused only if that
-    persists.
+    A single late reply makes one member look unresponsive and another's report stale.
     """
     snapshot = await read_snapshot(ensemble, clients)
     for _ in range(READ_ATTEMPTS - 1):

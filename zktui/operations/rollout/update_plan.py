@@ -1,6 +1,7 @@
 """Plans the changes to the members' template: restart, undo, pause, resume and set-resources."""
 
 import enum
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -14,21 +15,25 @@ from zktui.operations.rollout.diff import diff_documents
 from zktui.operations.rollout.member_order import describe_order, list_outdated
 from zktui.operations.rollout.partition import build_hold_patch, get_partition, is_held
 from zktui.operations.rollout.preconditions import (
+    build_read_stop,
     format_resume_command,
     format_rollout_command,
     is_resumable,
-    obstacle_from_reply,
+    is_update_open,
 )
 from zktui.operations.rollout.resources import (
     ResourceRequirements,
+    apply_resources,
     build_resources_patch,
     find_resources_error,
     find_template_container,
 )
 from zktui.operations.rollout.revisions import Revision, is_rollback, select_undo_target
 from zktui.operations.rollout.snapshot import RolloutSnapshot
-from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.operations.summary import CONFLICT_CODE, INVALID_REQUEST_CODE, READ_FAILED_CODE
 from zktui.safety.model.finding import Finding
+from zktui.safety.model.review import NO_REVIEW, Review
+from zktui.safety.model.ways import Way
 from zktui.util.structs import replace
 from zktui.util.text import format_rfc3339
 
@@ -45,6 +50,11 @@ class UpdateAction(enum.StrEnum):
     PAUSE = "pause"
     SET_RESOURCES = "set-resources"
 
+    @property
+    def ends_update(self) -> bool:
+        """Whether it finishes an open update, instead of beginning another."""
+        return self in (UpdateAction.UNDO, UpdateAction.RESUME)
+
 
 class UpdateRequest(Struct, frozen=True):
     """The update that the user requested."""
@@ -59,7 +69,7 @@ class UpdateRequest(Struct, frozen=True):
 
 
 class UpdatePlan(Struct, frozen=True):
-    """The changes that an update would make, and its obstacles."""
+    """The changes that an update would make, and their review."""
 
     ensemble: Ensemble
     request: UpdateRequest
@@ -67,7 +77,11 @@ class UpdatePlan(Struct, frozen=True):
     """The changes to the pod template as lines of text. A continuation line is indented."""
     patch: Unstructured | None = None
     """The strategic merge patch for the StatefulSet, or None to release an update that is already open."""
-    obstacles: tuple[Obstacle, ...] = ()
+    template: Unstructured | None = None
+    """The pod template after the patch, unless that only sets an annotation."""
+    review: Review = NO_REVIEW
+    no_change_reason: str = ""
+    """Why there is nothing to do, as sentences."""
     order: str = ""
     """A sentence that gives the order in which the members are replaced."""
     snapshot: RolloutSnapshot | None = None
@@ -79,29 +93,26 @@ class UpdatePlan(Struct, frozen=True):
     """For UNDO, the number of that revision."""
     rollback: bool = False
     """Whether the update restores an earlier template."""
-    findings: tuple[Finding, ...] = ()
-    """Warnings, and the stops that have to be acknowledged by their codes."""
     manager: str = ""
     """For PAUSE, the operator or GitOps controller that may end the pause."""
 
     @property
-    def fatal_obstacle(self) -> Obstacle | None:
-        """The first obstacle that no confirmation can override."""
-        return next((obstacle for obstacle in self.obstacles if obstacle.is_fatal), None)
-
-    @property
-    def confirmation(self) -> str:
-        """The text that the user must type to override the obstacles, or "" if there are none."""
-        return self.ensemble.name if self.obstacles else ""
+    def way(self) -> Way:
+        return Way.ROLLBACK if self.rollback else Way.REVISION
 
 
-def is_update_open(snapshot: RolloutSnapshot) -> bool:
-    """Return whether members still run an older template."""
-    return snapshot.statefulset.is_updating or any(snapshot.is_outdated(member) for member in snapshot.members)
+def refuse_update(ensemble: Ensemble, request: UpdateRequest, stop: Finding) -> UpdatePlan:
+    return UpdatePlan(ensemble, request, review=Review(findings=(stop,)))
 
 
-def find_foreign_pause(document: Unstructured, snapshot: RolloutSnapshot | None) -> Obstacle | None:
-    """Return an obstacle if only a partition that zktui did not set holds the update. A resume preserves that one."""
+class ForeignPause(NamedTuple):
+    """An update that only a partition holds which zktui did not set. A resume preserves that partition."""
+
+    text: str
+    advice: str
+
+
+def find_foreign_pause(document: Unstructured, snapshot: RolloutSnapshot | None) -> ForeignPause | None:
     if snapshot is None or is_held(document) or not list_outdated(snapshot, min_ordinal=0):
         return None
     sts = snapshot.statefulset
@@ -112,10 +123,8 @@ def find_foreign_pause(document: Unstructured, snapshot: RolloutSnapshot | None)
     command = command_hints.format_kubectl(*arguments, namespace=sts.namespace)
     text = f"The remaining members are below partition {sts.partition}, which zktui did not set"
     if not is_resumable(snapshot):
-        return Obstacle(
-            ObstacleCode.NO_CHANGE, text, "Do not update them, because their voter lists allow two leaders."
-        )
-    return Obstacle(ObstacleCode.NO_CHANGE, text, f"To update them too: {command} && {format_resume_command(snapshot)}")
+        return ForeignPause(text, "Do not update them, because their voter lists allow two leaders.")
+    return ForeignPause(text, f"To update them too: {command} && {format_resume_command(snapshot)}")
 
 
 def build_update_plan(
@@ -160,56 +169,59 @@ def _plan_resume(
     snapshot: RolloutSnapshot | None,
     history: Reply[tuple[Revision, ...]] | None,
 ) -> UpdatePlan:
-    if foreign_pause := find_foreign_pause(document, snapshot):
-        obstacles = (foreign_pause,)
-    elif snapshot is not None and not is_update_open(snapshot) and not is_held(document):
-        obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "No rollout is paused or in progress"),)
-    else:
-        obstacles = ()
+    reason = ""
+    if pause := find_foreign_pause(document, snapshot):
+        reason = f"{pause.text}. {pause.advice}"
+    elif snapshot is not None and not snapshot.failed and not is_update_open(snapshot) and not is_held(document):
+        reason = "No rollout is paused or in progress."
 
     sts = snapshot.statefulset if snapshot is not None else ensemble.statefulset
     revisions = history.value if isinstance(history, Success) else ()
     rollback = is_rollback(sts, revisions)
-    return UpdatePlan(ensemble, request, obstacles=obstacles, revision=sts.update_revision, rollback=rollback)
+    return UpdatePlan(ensemble, request, no_change_reason=reason, revision=sts.update_revision, rollback=rollback)
 
 
 def _plan_undo(request: UpdateRequest, ensemble: Ensemble, history: Reply[tuple[Revision, ...]] | None) -> UpdatePlan:
     if history is None:
-        obstacle = Obstacle(ObstacleCode.READ_FAILED, "The revisions were not read")
-        return UpdatePlan(ensemble, request, obstacles=(obstacle,))
+        return refuse_update(ensemble, request, Finding.to_block(READ_FAILED_CODE, "The revisions were not read"))
     if not isinstance(history, Success):
-        return UpdatePlan(ensemble, request, obstacles=(obstacle_from_reply(history, "the revisions"),))
+        return refuse_update(ensemble, request, build_read_stop(history, "the revisions"))
 
     target = select_undo_target(history.value, request.revision)
     if isinstance(target, Rejection):
-        history_command = format_rollout_command("history", ensemble.name, ensemble.namespace)
-        obstacle = Obstacle(ObstacleCode.CONFLICT, target.message, f"To list the revisions: {history_command}")
-        return UpdatePlan(ensemble, request, obstacles=(obstacle,))
+        command = format_rollout_command("history", ensemble.name, ensemble.namespace)
+        stop = Finding.to_block(CONFLICT_CODE, target.message, "To list the revisions:", command)
+        return refuse_update(ensemble, request, stop)
     if target is history.value[-1]:
-        message = f"The StatefulSet is already at revision {target.number}"
-        return UpdatePlan(ensemble, request, obstacles=(Obstacle(ObstacleCode.NO_CHANGE, message),))
+        reason = f"The StatefulSet is already at revision {target.number}."
+        return UpdatePlan(ensemble, request, no_change_reason=reason)
 
     differences = diff_documents(history.value[-1].template, target.template)
     changes = tuple(line for difference in differences for line in difference.format_lines())
     return UpdatePlan(
-        ensemble, request, changes, target.data, revision=target.name, revision_number=target.number, rollback=True
+        ensemble,
+        request,
+        changes,
+        target.data,
+        template=get_mapping(target.data, "spec", "template"),
+        revision=target.name,
+        revision_number=target.number,
+        rollback=True,
     )
 
 
 def _plan_pause(request: UpdateRequest, ensemble: Ensemble, document: Unstructured) -> UpdatePlan:
+    reason = ""
     if get_text(document, "spec", "updateStrategy", "type") == "OnDelete":
-        obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "The OnDelete strategy never restarts members automatically"),)
+        reason = "The OnDelete strategy never restarts members automatically."
     elif get_partition(document) >= get_replicas(document):
-        text = f"Rollouts are already paused (partition {get_partition(document)})"
-        obstacles = (Obstacle(ObstacleCode.NO_CHANGE, text),)
-    else:
-        obstacles = ()
+        reason = f"Rollouts are already paused (partition {get_partition(document)})."
 
     return UpdatePlan(
         ensemble,
         request,
         patch=build_hold_patch(document),
-        obstacles=obstacles,
+        no_change_reason=reason,
         replicas=get_replicas(document),
         manager=str(find_manager(document) or ""),
     )
@@ -221,11 +233,11 @@ def _plan_resources(request: UpdateRequest, ensemble: Ensemble, document: Unstru
     container = find_template_container(document, name)
     if not requirements:
         hint = "Specify requests or limits, such as cpu=300m."
-        obstacle = Obstacle(ObstacleCode.INVALID_REQUEST, "No resources were specified", hint)
-        return UpdatePlan(ensemble, request, obstacles=(obstacle,))
+        return refuse_update(
+            ensemble, request, Finding.to_block(INVALID_REQUEST_CODE, "No resources were specified", hint)
+        )
     if container is None:
-        obstacle = Obstacle(ObstacleCode.INVALID_REQUEST, f"Container {name} not found")
-        return UpdatePlan(ensemble, request, obstacles=(obstacle,))
+        return refuse_update(ensemble, request, Finding.to_block(INVALID_REQUEST_CODE, f"Container {name} not found"))
 
     changes: list[str] = []
     differs = False
@@ -237,15 +249,14 @@ def _plan_resources(request: UpdateRequest, ensemble: Ensemble, document: Unstru
             if current.get(resource) != quantity:
                 differs = True
 
-    obstacles: tuple[Obstacle, ...] = ()
     if error := find_resources_error(container, requirements):
-        obstacles = (Obstacle(ObstacleCode.CONFLICT, error, "Choose other requests or limits."),)
-    elif not differs:
-        obstacles = (Obstacle(ObstacleCode.NO_CHANGE, "The StatefulSet already has these resources"),)
+        stop = Finding.to_block(CONFLICT_CODE, error, "Choose other requests or limits.")
+        return replace(refuse_update(ensemble, request, stop), changes=tuple(changes))
     return UpdatePlan(
         ensemble=ensemble,
         request=request,
         changes=tuple(changes),
         patch=build_resources_patch(name, requirements),
-        obstacles=obstacles,
+        template=apply_resources(document, name, requirements),
+        no_change_reason="" if differs else "The StatefulSet already has these resources.",
     )

@@ -8,6 +8,7 @@ from zktui.core.kube.api_resources import (
 )
 from zktui.core.kube.container_status import decode_container_status
 from zktui.core.kube.unstructured import Unstructured, get_message, get_objects, get_text
+from zktui.core.zookeeper.ensemble_health import judge_health
 from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.snapshot import POLL_INTERVAL, RolloutClients, RolloutSnapshot, take_snapshot
@@ -17,12 +18,9 @@ from zktui.util.text import format_count, join_names
 
 
 def is_ensemble_healthy(snapshot: RolloutSnapshot) -> bool:
-    """Return whether all desired pods are Ready and serving, and include every voter of the configuration."""
-    return (
-        snapshot.quorum.is_fully_serving
-        and len(snapshot.members) == snapshot.statefulset.replicas
-        and all(map(snapshot.is_healthy, snapshot.members))
-    )
+    """Return whether the ensemble is healthy, and has no pods beyond the desired ones."""
+    is_healthy = judge_health(snapshot.ensemble, snapshot.members, snapshot.quorum) is None
+    return is_healthy and len(snapshot.members) == snapshot.statefulset.replicas
 
 
 async def wait_until_healthy(
@@ -47,7 +45,7 @@ async def wait_until_healthy(
     monitor.compares_data = False  # No member is stopped.
     async with monitor.reporting_causes(report):
         while True:
-            snapshot = await take_snapshot(monitor, clients.clock)
+            snapshot = await take_snapshot(monitor)
             for member in snapshot.members:
                 state = describe_pod(member)
                 if last_states.get(member.pod.name) != state:

@@ -5,6 +5,7 @@ loss.
 """
 
 from collections.abc import Collection
+from typing import TypedDict
 
 from zktui.core.discovery.data_volumes import (
     VolatileDir,
@@ -22,8 +23,10 @@ from zktui.safety.model.finding import Finding, FindingLevel
 from zktui.safety.model.options import StopOptions
 from zktui.safety.model.placement import PlannedMember
 from zktui.safety.model.unknown_servers import DATA_LOSS_CODE
+from zktui.safety.model.ways import Way
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.safety.snapshot.scheduling.node_binding import get_host_name, is_bound_to_node, list_local_claims
+from zktui.safety.snapshot.scheduling.node_filters import node_affinity_reason, volume_binding_reason
 from zktui.safety.snapshot.scheduling.scheduling_state import build_scheduling_state
 
 
@@ -75,6 +78,46 @@ def is_node_removed(snapshot: ClusterSnapshot, pod: Pod, options: StopOptions) -
 
 def can_leave_host_path(snapshot: ClusterSnapshot, pod: Pod) -> bool:
     return bool(pod.spec.host_paths) and can_leave_node(snapshot, pod)
+
+
+class Fate(TypedDict):
+    """What a stop does to a member's pod. `data_loss_reason` explains each key."""
+
+    replaces_pod: bool
+    leaves_node: bool
+    loses_node: bool
+
+
+def foresee_fate(snapshot: ClusterSnapshot, pod: Pod, way: Way, options: StopOptions) -> Fate:
+    if way is Way.SIGNAL:
+        return Fate(replaces_pod=False, leaves_node=False, loses_node=False)
+    leaves_node = can_leave_host_path(snapshot, pod) and (way is Way.DRAIN or not _is_pinned(snapshot, pod))
+    return Fate(replaces_pod=True, leaves_node=leaves_node, loses_node=is_node_removed(snapshot, pod, options))
+
+
+def _is_pinned(snapshot: ClusterSnapshot, pod: Pod) -> bool:
+    """Return whether the successor's node selector, node affinity and volumes allow only the pod's current node.
+
+    That is enough outside a drain, where the successor is scheduled before another node can join.
+    """
+    scheduling = build_scheduling_state(snapshot)
+    pod = scheduling.build_successor(pod)
+    allowed = [
+        name
+        for name, node in scheduling.nodes.items()
+        if not (node_affinity_reason(pod, node) or volume_binding_reason(pod, node, scheduling))
+    ]
+    return allowed == [pod.node] and not scheduling.is_cordoned(scheduling.nodes[pod.node])
+
+
+def find_lost_data(
+    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, *, replaces_pod: bool, leaves_node: bool, loses_node: bool
+) -> list[VolatileDir]:
+    """Return the data directories that the member loses. `data_loss_reason` explains the last three arguments."""
+    volatile = find_volatile_data(
+        snapshot, ensemble, pod, leaves_node=leaves_node and replaces_pod, loses_node=loses_node
+    )
+    return [directory for directory in volatile if replaces_pod or directory.storage.is_deleted_with_container]
 
 
 def is_on_host_path(volatile: Collection[VolatileDir]) -> bool:
@@ -129,10 +172,9 @@ def data_loss_reason(
             "that data"
         )
 
-    volatile = find_volatile_data(
-        snapshot, ensemble, pod, leaves_node=leaves_node and replaces_pod, loses_node=loses_node
+    lost = find_lost_data(
+        snapshot, ensemble, pod, replaces_pod=replaces_pod, leaves_node=leaves_node, loses_node=loses_node
     )
-    lost = [directory for directory in volatile if replaces_pod or directory.storage.is_deleted_with_container]
     if not is_only_copy(snapshot, ensemble, pod):
         return ""
     if not lost:

@@ -1,6 +1,6 @@
 """The No rollout gate: the evicted pod is terminated, and is recreated as it was."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from zktui.core.advice import command_hints
 from zktui.core.kube.availability import describe_not_yet_available
@@ -8,6 +8,7 @@ from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.safety.gates.phrases import describe_not_ready_node, describe_stale
 from zktui.safety.gates.repairs import build_out_of_service_action
+from zktui.safety.gates.request import GateInput, Verdict
 from zktui.safety.gates.rollout_in_progress import (
     describe_active_update,
     describe_paused_update,
@@ -15,6 +16,8 @@ from zktui.safety.gates.rollout_in_progress import (
 )
 from zktui.safety.model.finding import UPGRADE_CODE, Action, ActionKind
 from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.model.stop import Stop
+from zktui.safety.model.ways import Rule
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.safety.snapshot.recreation import (
     check_recreation,
@@ -25,80 +28,99 @@ from zktui.safety.snapshot.scheduling.successor import get_next_revision
 from zktui.util.text import summarize_names
 
 
-def evaluate_no_rollout_gate(
-    snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float, *, recovering: bool = False
-) -> Gate:
-    """Require that the member's pod will be recreated as it is.
+def iter_no_rollout_verdicts(
+    snapshot: ClusterSnapshot, request: GateInput, stop: Stop, pod: Pod, now: float
+) -> Iterator[Verdict]:
+    """Yield each reason why the member's pod would not be recreated as it is, and then the open gate.
 
     No rolling update may be in progress, all other pods must be available, no lower ordinal may be missing under
     OrderedReady, and the revision must stay the same.
-
-    A rolling update deletes pods without consulting any PDB. Under OrderedReady, Kubernetes 1.37 did not recreate an
-    evicted ordinal 2 while ordinal 0 was unready. That case waits instead of blocking while a member that the run has
-    moved is still `recovering`.
     """
-    name = GateName.NO_ROLLOUT
-    if (not_ready_gate := check_node_ready(snapshot, pod)) is not None:
-        return not_ready_gate
+    ensemble = request.ensemble
+    if not_ready_gate := check_node_ready(snapshot, pod):
+        yield Verdict(Rule.NODE_READY, not_ready_gate)
 
     all_pods = snapshot.get_member_pods(ensemble)
     for owner_group in ensemble.parts:
         group_pods = [other for other in all_pods if owner_group.owns(other)]
-        if closed := _check_group_stable(snapshot, ensemble, owner_group, group_pods, pod, now):
-            return closed
+        yield from _iter_group_verdicts(snapshot, ensemble, owner_group, group_pods, pod, now)
 
     group = ensemble.get_owner_group(pod)
-    pods = [other for other in all_pods if group.owns(other)]
     observation = snapshot.get_statefulset(group)
-    if group.controller is not None or observation.value is None:
-        return check_recreation(group, pod, snapshot.at)
+    if group.controller is not None:
+        yield Verdict(Rule.RECREATION, check_recreation(group, pod, snapshot.at))
+    elif observation.value is not None:
+        pods = [other for other in all_pods if group.owns(other)]
+        yield from _iter_recreation_verdicts(request, observation.value, pods, pod, observation.at)
 
-    statefulset = observation.value
+    if stop.applies(Rule.NO_UPDATE):
+        evidence = f"No update in progress (revision {pod.revision or 'unchanged'})"
+    else:
+        evidence = f"Nothing keeps {pod.name} from being replaced"
+    at = observation.at if group.controller is None else snapshot.at
+    yield Verdict(None, Gate(GateName.NO_ROLLOUT, GateStatus.OK, evidence, at))
+
+
+def _iter_recreation_verdicts(
+    request: GateInput, statefulset: StatefulSet, pods: Sequence[Pod], pod: Pod, at: float
+) -> Iterator[Verdict]:
+    """Under OrderedReady, Kubernetes 1.37 did not recreate an evicted ordinal 2 while ordinal 0 was unready."""
+    name = GateName.NO_ROLLOUT
     if missing := unready_ordinals_reason(statefulset, pods, pod):
-        status = GateStatus.WAITING if recovering else GateStatus.BLOCKED
-        remedy = "Waiting for the lower ordinals to become Ready" if recovering else "Restore the lower ordinals first"
-        return Gate(name, status, missing, observation.at, remedy=remedy)
+        if _is_recovering(request):
+            gate = Gate(name, GateStatus.WAITING, missing, at, remedy="Waiting for the lower ordinals to become Ready")
+        else:
+            gate = Gate(name, GateStatus.BLOCKED, missing, at, remedy="Restore the lower ordinals first")
+        yield Verdict(Rule.RECREATION, gate)
+
     if sum(1 for other in pods if not other.is_terminating) > statefulset.replicas:
         reason = f"{statefulset.name} is scaling down to {statefulset.replicas}, so {pod.name} may not be recreated"
-        return Gate(name, GateStatus.WAITING, reason, observation.at)
+        yield Verdict(Rule.RECREATION, Gate(name, GateStatus.WAITING, reason, at))
 
     revision = get_next_revision(statefulset, pod)
     if pod.revision and revision and pod.revision != revision:
         reason = f"Evicting {pod.name} also upgrades it: revision {pod.revision} → {revision}"
         action = Action(ActionKind.OVERRIDE, pod.name, f"evict and upgrade {pod.name}")
-        return Gate.blocked_until(action, name, reason, observation.at, code=UPGRADE_CODE)
-    revision_text = pod.revision or "unchanged"
-    return Gate(name, GateStatus.OK, f"No update in progress (revision {revision_text})", observation.at)
+        yield Verdict(Rule.SAME_REVISION, Gate.blocked_until(action, name, reason, at, code=UPGRADE_CODE))
 
 
-def _check_group_stable(
+def _is_recovering(request: GateInput) -> bool:
+    """Return whether a member of this ensemble that the operation has moved has not rejoined yet."""
+    return any(moved.ensemble_uid == request.ensemble.key.uid and not moved.has_rejoined for moved in request.moved)
+
+
+def _iter_group_verdicts(
     snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble, pods: Sequence[Pod], pod: Pod, now: float
-) -> Gate | None:
-    """Return a closed gate while an update replaces this group's pods or one of them is unavailable, else None."""
+) -> Iterator[Verdict]:
+    """Yield a closed gate while an update replaces this group's pods, and while one of them is not yet available.
+
+    A rolling update deletes pods without consulting any PDB.
+    """
     name = GateName.NO_ROLLOUT
     if group.controller is not None:
-        reason = describe_update_in_progress(group, pods)
-        if not reason:
-            return None
-        command = format_rollout_status_command(group)
-        return Gate(name, GateStatus.WAITING, reason, snapshot.at, remedy=command, command=command)
+        if reason := describe_update_in_progress(group, pods):
+            command = format_rollout_status_command(group)
+            gate = Gate(name, GateStatus.WAITING, reason, snapshot.at, remedy=command, command=command)
+            yield Verdict(Rule.NO_UPDATE, gate)
+        return
 
     observation = snapshot.get_statefulset(group)
+    at = observation.at
     if observation.value is None or not observation.is_fresh(now):
         status = GateStatus.BLOCKED if observation.denied or observation.absent else GateStatus.WAITING
         reason = observation.reason or describe_stale("StatefulSet")
-        return Gate(name, status, reason, observation.at, is_unread=observation.has_failed)
+        yield Verdict(None, Gate(name, status, reason, at, is_unread=observation.has_failed))
+        return
 
     statefulset = observation.value
-    reason = _update_reason(snapshot, ensemble, statefulset, pods)
-    if reason:
+    if reason := _update_reason(snapshot, ensemble, statefulset, pods):
         resource = f"sts/{statefulset.name}"
         command = command_hints.format_kubectl("rollout", "status", resource, namespace=statefulset.namespace)
-        return Gate(name, GateStatus.WAITING, reason, observation.at, remedy=command, command=command)
+        yield Verdict(Rule.NO_UPDATE, Gate(name, GateStatus.WAITING, reason, at, remedy=command, command=command))
 
     if reason := describe_not_yet_available(statefulset, pods, pod.uid):
-        return Gate(name, GateStatus.WAITING, reason, observation.at, remedy="Waiting for minReadySeconds to pass")
-    return None
+        remedy = "Waiting for minReadySeconds to pass"
+        yield Verdict(Rule.SETTLED, Gate(name, GateStatus.WAITING, reason, at, remedy=remedy))
 
 
 def _update_reason(snapshot: ClusterSnapshot, ensemble: Ensemble, statefulset: StatefulSet, pods: Sequence[Pod]) -> str:

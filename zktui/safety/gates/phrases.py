@@ -123,7 +123,7 @@ def describe_shortfall(result: TooFewVoters, pod: Pod, missing: Mapping[str, str
     return f"{verb} {pod.name} {mood} {effect}", details
 
 
-def describe_shortfall_remedy(result: TooFewVoters, missing: Sequence[str], *, has_options: bool) -> str:
+def describe_shortfall_remedy(result: TooFewVoters, missing: Sequence[str]) -> str:
     """Describe how many more voters must be up, and name the candidates."""
     verdict = result.verdict
     margin = verdict.margin if verdict.ok else result.voters.margin
@@ -133,7 +133,7 @@ def describe_shortfall_remedy(result: TooFewVoters, missing: Sequence[str], *, h
         voters = f"{shortfall} of {voters}"
 
     remedy = f"Waiting for {voters} to rejoin" if result.may_recover else f"Restore {voters}"
-    if verdict.ok and has_options:
+    if verdict.ok:
         remedy += f", or use --spare {verdict.margin}"
     return remedy
 

@@ -6,6 +6,7 @@ from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.safety.model.finding import POWERED_OFF_CONFIRMATION, Action, ActionKind
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.safety.snapshot.scheduling.node_filters import can_mount_volume
+from zktui.safety.snapshot.scheduling.placement import find_uncordon_candidates
 
 
 def build_out_of_service_action(name: str) -> Action:
@@ -63,3 +64,13 @@ def is_out_of_service(node: Node) -> bool:
     return any(
         (taint.key, taint.effect) == (OUT_OF_SERVICE_TAINT.key, OUT_OF_SERVICE_TAINT.effect) for taint in node.taints
     )
+
+
+def find_uncordon_action(snapshot: ClusterSnapshot, ensemble: Ensemble, current_node: str) -> Action | None:
+    """Return an uncordon that would let a Pending member be scheduled, ignoring `current_node`."""
+    for pod in snapshot.get_member_pods(ensemble):
+        if pod.phase == "Pending" and not pod.node and not pod.is_terminating:
+            for node in find_uncordon_candidates(pod, snapshot):
+                if node != current_node:
+                    return Action(ActionKind.UNCORDON, node, f"uncordon {node} so that {pod.name} can be scheduled")
+    return None

@@ -5,9 +5,10 @@ from collections.abc import Sequence
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.admission import Admission, AdmissionStatus
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.safety.snapshot.dependencies import Restart, gets_newest_template
+from zktui.safety.snapshot.dependencies import gets_newest_template
 from zktui.safety.snapshot.restart_facts import RestartFacts
 
 POD_REJECTED_CODE = "pod-rejected"

@@ -1,6 +1,6 @@
 """The findings about restarting members. Only `--acknowledge` with its own code accepts a risk among them."""
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from zktui.core.health.model import UNMEASURED
 from zktui.core.kube.objects import Pod
@@ -8,7 +8,6 @@ from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
 from zktui.core.zookeeper.quorum import QuorumHealth, evaluate_quorum
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member
 from zktui.safety.gates.changed_files import check_changed_files
-from zktui.safety.gates.data_loss import check_data_loss
 from zktui.safety.gates.disk_space import DISK_SPACE_CODE, LOW_DISK_SPACE_CODE, find_disk_stop, find_disk_warning
 from zktui.safety.gates.member_health import find_data_stop, list_health_warnings
 from zktui.safety.gates.peer_links import (
@@ -29,16 +28,14 @@ from zktui.safety.gates.splits import ASSUMED_SPLIT_CODE, find_final_stop, find_
 from zktui.safety.gates.unchecked import UNCHECKED_CODE, find_unchecked_note, find_unchecked_stop, find_unmeasured_note
 from zktui.safety.gates.unready_address import UNREADY_ADDRESS_CODE, find_address_stop, judge_addresses
 from zktui.safety.model.acknowledgment import add_acceptance, require_acknowledgment
-from zktui.safety.model.errors import UnacknowledgedFindingError
 from zktui.safety.model.finding import Finding, FindingLevel, RemedyKind, format_acknowledgment
 from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.safety.model.unknown_servers import DATA_LOSS_CODE
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Dependency
-from zktui.safety.snapshot.dependencies import Restart, list_dependencies
+from zktui.safety.snapshot.dependencies import list_dependencies
 from zktui.safety.snapshot.paths import has_new_address, ignore_dns_lag
 from zktui.safety.snapshot.restart_facts import RestartFacts
-from zktui.safety.snapshot.scheduling.node_filters import node_affinity_reason, volume_binding_reason
-from zktui.safety.snapshot.scheduling.scheduling_state import build_scheduling_state
 from zktui.util.structs import replace
 from zktui.util.text import join_names
 
@@ -200,32 +197,6 @@ def _describe_missing(level: FindingLevel, ensemble: Ensemble, missing: Sequence
     return Finding(level, f"{ensemble.namespace}/{ensemble.name}: {text}", remedy, MISSING_DEPENDENCY_CODE)
 
 
-def check_restarts(
-    snapshot: ClusterSnapshot, ensemble: Ensemble, pods: Iterable[Pod], *, replaces_pod: bool = True
-) -> tuple[Finding, ...]:
-    """Return the data-loss stops for restarting these members one at a time."""
-    findings: list[Finding | None] = []
-    for pod in pods:
-        leaves_node = not _is_pinned(snapshot, pod)
-        stop = check_data_loss(
-            snapshot, ensemble, pod, acknowledged=(), replaces_pod=replaces_pod, leaves_node=leaves_node
-        )
-        findings.append(stop)
-    return tuple(finding for finding in findings if finding is not None)
-
-
-def _is_pinned(snapshot: ClusterSnapshot, pod: Pod) -> bool:
-    """Return whether the successor's node selector, node affinity and volumes allow only the pod's current node."""
-    scheduling = build_scheduling_state(snapshot)
-    pod = scheduling.build_successor(pod)
-    allowed = [
-        name
-        for name, node in scheduling.nodes.items()
-        if not (node_affinity_reason(pod, node) or volume_binding_reason(pod, node, scheduling))
-    ]
-    return allowed == [pod.node]
-
-
 def describe_restart_cost(members: Sequence[Member], config: EnsembleConfig | None, findings: Sequence[Finding]) -> str:
     """Return what it costs now to restart the members without checks, or "" if zktui knows of no cost.
 
@@ -251,11 +222,3 @@ def describe_restart_cost(members: Sequence[Member], config: EnsembleConfig | No
             return f"Only {quorum.serving}/{quorum.voters} voters are known to be up, so a restart can lose quorum"
         return "The ensemble tolerates no failure, so a restart causes an outage"
     return f"A restarted member may not rejoin ({stops[0]}), so restarts can lose quorum" if stops else ""
-
-
-def require_acknowledged(findings: Iterable[Finding], acknowledged: Collection[str]) -> None:
-    """Raise `UnacknowledgedFindingError` if a finding needs acknowledgment and its code is not in `acknowledged`."""
-    stops = [finding for finding in findings if finding.needs_acknowledgment and finding.code not in acknowledged]
-    if stops:
-        remedy = ". ".join(f"{stop.remedy[:1].upper()}{stop.remedy[1:]}" for stop in stops)
-        raise UnacknowledgedFindingError(" ".join(f"{stop.text}." for stop in stops), remedy)

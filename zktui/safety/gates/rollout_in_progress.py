@@ -9,9 +9,11 @@ from collections.abc import Sequence
 from zktui.core.advice import command_hints
 from zktui.core.diagnosis.rules.splits import can_advise_resuming
 from zktui.core.kube.objects import Pod, StatefulSet
-from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
+from zktui.core.zookeeper.ensemble_health import judge_health
+from zktui.core.zookeeper.quorum import evaluate_quorum
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, parse_ordinal
 from zktui.safety.lease.holder import OperationKind, describe_holder, parse_operation_kind
-from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.finding import UPDATE_HELD_CODE, UPDATING_CODE, Finding, FindingLevel, format_acknowledgment
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.safety.snapshot.recreation import describe_update_in_progress, format_rollout_status_command
 from zktui.util.structs import replace
@@ -25,7 +27,7 @@ def describe_active_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str
     """
     is_rolling = statefulset.update_strategy == "RollingUpdate"
     first_updated = statefulset.first_ordinal + statefulset.partition
-    outdated = _list_outdated_pods(statefulset, pods)
+    outdated = list_outdated_pods(statefulset, pods)
     has_pending_pods = is_rolling and any(parse_ordinal(pod.name) >= first_updated for pod in outdated)
     if not has_pending_pods and not statefulset.is_updating:
         return ""
@@ -34,7 +36,7 @@ def describe_active_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str
 
 def describe_paused_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str:
     """Describe the update that the partition holds back. Return "" if there is no update or it is progressing."""
-    outdated = _list_outdated_pods(statefulset, pods)
+    outdated = list_outdated_pods(statefulset, pods)
     if statefulset.update_strategy != "RollingUpdate" or not outdated or describe_active_update(statefulset, pods):
         return ""
     names = summarize_names(pod.name for pod in outdated)
@@ -70,7 +72,7 @@ def find_outdated_pods(
     return outdated if outdated or is_completing else None
 
 
-def _list_outdated_pods(statefulset: StatefulSet, pods: Sequence[Pod]) -> tuple[Pod, ...]:
+def list_outdated_pods(statefulset: StatefulSet, pods: Sequence[Pod]) -> tuple[Pod, ...]:
     newest = statefulset.update_revision
     if not newest:
         return ()
@@ -85,13 +87,16 @@ def describe_rollout_holder(snapshot: ClusterSnapshot, ensemble: Ensemble) -> st
     return describe_holder(lease) if is_rollout else ""
 
 
-def format_continue_command(verb: str, statefulset: StatefulSet, members: Sequence[Member]) -> str:
-    """Return `zktui rollout resume` or `undo`, with the --override that both need while a member is down."""
-    up = sum(
-        member.pod.ready and member.report.has_serving_role and not member.pod.is_terminating for member in members
-    )
-    override = ("--override", statefulset.name) if members and up < statefulset.replicas else ()
-    return command_hints.format_zktui("rollout", verb, statefulset.name, *override, namespace=statefulset.namespace)
+def format_continue_command(
+    verb: str, ensemble: Ensemble, members: Sequence[Member], config: EnsembleConfig | None
+) -> str:
+    """Return `zktui rollout resume` or `undo`, with the code that both need while the ensemble is not healthy."""
+    flags: tuple[str, ...] = ()
+    if members:
+        quorum = evaluate_quorum(members, config, min(member.report.at for member in members))
+        if fault := judge_health(ensemble, members, quorum):
+            flags = format_acknowledgment(fault)
+    return command_hints.format_zktui("rollout", verb, ensemble.statefulset.name, *flags, namespace=ensemble.namespace)
 
 
 def check_update(snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble) -> Finding | None:
@@ -103,7 +108,7 @@ def check_update(snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble)
         if not update:
             return None
         command = format_rollout_status_command(group)
-        return Finding(FindingLevel.STOP, f"{name}: {update}", command, code="updating", command=command)
+        return Finding(FindingLevel.STOP, f"{name}: {update}", command, code=UPDATING_CODE, command=command)
 
     observation = snapshot.get_statefulset(group)
     if observation.value is None:
@@ -115,21 +120,25 @@ def check_update(snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble)
     holder = describe_rollout_holder(snapshot, ensemble)
     if holder and (active or paused):
         command = command_hints.format_zktui("rollout", "status", statefulset.name, namespace=statefulset.namespace)
-        text = f"{name} is being updated: {holder}. The run will wait for the rollout to finish"
-        return Finding(FindingLevel.WARN, text, command, code="updating", command=command)
+        text = f"{name} is being updated: {holder}. No member is stopped until the rollout has finished"
+        return Finding(FindingLevel.WARN, text, command, code=UPDATING_CODE, command=command)
     if active:
         text = f"{name} has a rolling update in progress, which deletes pods regardless of PDBs"
         command = command_hints.format_kubectl(
             "rollout", "status", f"sts/{statefulset.name}", namespace=statefulset.namespace
         )
-        return Finding(FindingLevel.STOP, text, command, code="updating", command=command)
+        return Finding(FindingLevel.STOP, text, command, code=UPDATING_CODE, command=command)
     if paused:
         text = f"{name}: {paused}. Evicted members keep their revision"
         members = [member for member in snapshot.list_members(ensemble) if group.owns(member.pod)]
-        if not can_advise_resuming(replace(ensemble, statefulset=statefulset), members, snapshot.get_config(ensemble)):
+        current = replace(ensemble, statefulset=statefulset)
+        config = snapshot.get_config(ensemble)
+        if not can_advise_resuming(current, members, config):
             remedy = "Do not resume it, because the voter lists allow two leaders"
-            return Finding(FindingLevel.WARN, text, remedy, code="update-held")
-        resume_command = format_continue_command("resume", statefulset, members)
+            return Finding(FindingLevel.WARN, text, remedy, code=UPDATE_HELD_CODE)
+        resume_command = format_continue_command("resume", current, members, config)
         undo = "" if statefulset.update_revision == statefulset.current_revision else " (or undo the update)"
-        return Finding(FindingLevel.WARN, text, f"{resume_command}{undo}", code="update-held", command=resume_command)
+        return Finding(
+            FindingLevel.WARN, text, f"{resume_command}{undo}", code=UPDATE_HELD_CODE, command=resume_command
+        )
     return None

@@ -1,4 +1,4 @@
-"""The Schedulable gate: a node can take the replacement pod, and the member's data is safe."""
+"""The Schedulable gate of a drain: another node can take the replacement pod, and the member's data is safe."""
 
 from msgspec import Struct
 
@@ -9,6 +9,7 @@ from zktui.safety.gates import data_loss
 from zktui.safety.gates.down_ensembles import is_eviction_acknowledged
 from zktui.safety.gates.outlook import Drain, Outlook, find_outlook, format_no_return_code
 from zktui.safety.gates.phrases import describe_pending_until, describe_stale
+from zktui.safety.gates.quorum_rule import is_possibly_serving
 from zktui.safety.gates.shared_volume import check_shared_volume
 from zktui.safety.model.finding import (
     NEW_NODE_CODE,
@@ -22,12 +23,13 @@ from zktui.safety.model.finding import (
 from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.safety.model.options import StopOptions
 from zktui.safety.model.placement import PendingUntil, Placement, PlannedMember
+from zktui.safety.model.ways import Way
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
-from zktui.safety.snapshot.scheduling.placement import find_placement, find_uncordon_candidates, iter_preemption_nodes
-from zktui.safety.snapshot.scheduling.rivals import LostRoom, drop_replacements, find_lost_room
-from zktui.safety.snapshot.scheduling.scheduling_state import SchedulingState, build_drain_state, build_scheduling_state
+from zktui.safety.snapshot.scheduling.placement import find_placement, find_uncordon_candidates
+from zktui.safety.snapshot.scheduling.rivals import drop_replacements
+from zktui.safety.snapshot.scheduling.scheduling_state import build_drain_state
 from zktui.util.structs import replace
-from zktui.util.text import capitalize_first, format_count, summarize_names
+from zktui.util.text import format_count, summarize_names
 
 
 class LandingInput(Struct, frozen=True):
@@ -61,20 +63,14 @@ def evaluate_schedulable_gate(
     options: StopOptions,
     landing: LandingInput,
 ) -> Gate:
-    """Require that the member's data is safe, and that a node can take the member, now or after a known wait.
-
-    `node` is the drained node. It is empty for a restart, in which the member's own node is a place to land too.
-    """
+    """Require that the member's data is safe, and that a node other than `node` takes it, now or after a known wait."""
     name = GateName.SCHEDULABLE
-    for observation, subject in ((snapshot.nodes, "Node"), *_list_storage_observations(snapshot, pod)):
-        if not observation.is_fresh(now):
-            status = GateStatus.BLOCKED if observation.denied else GateStatus.WAITING
-            reason = observation.reason or describe_stale(subject)
-            return Gate(name, status, reason, observation.at, is_unread=observation.has_failed)
+    if unread := find_unread_gate(snapshot, pod, now):
+        return unread
 
-    shared = check_shared_volume(snapshot, ensemble, pod, options.acknowledged, is_drain=bool(node))
+    shared = check_shared_volume(snapshot, ensemble, pod, options.acknowledged, is_drain=True)
     if shared is not None and not data_loss.is_loss_acknowledged(pod, options, planned):
-        return _block_for_data_loss(pod, shared.text, snapshot.nodes.at)
+        return block_for_data_loss(pod, shared.text, snapshot.nodes.at)
 
     data_gate = check_volatile_data(snapshot, ensemble, pod, planned, options, now)
     if data_gate is not None and data_gate.final:
@@ -84,12 +80,7 @@ def evaluate_schedulable_gate(
             name, GateStatus.OK, "Its data is safe, and its rejoin is not awaited", snapshot.nodes.at
         )
 
-    if node:
-        room_gate = _check_room(snapshot, ensemble, pod, node, planned, options, landing)
-    else:
-        room_gate = _check_room_for_restart(snapshot, pod, options)
-        if not room_gate.is_open:
-            return room_gate  # Unlike an override, a code accepts one risk at a time.
+    room_gate = _check_room(snapshot, ensemble, pod, node, planned, options, landing)
     return room_gate if data_gate is None else _combine_gates(data_gate, room_gate)
 
 
@@ -154,7 +145,7 @@ def _check_room(
     state = drop_replacements(build_drain_state(snapshot, node, landing.ignored), landing.evicted)
     placement = find_placement(pod, state)
     if placement.nodes:
-        return Gate(GateName.SCHEDULABLE, GateStatus.OK, _describe_room(placement), at)
+        return Gate(GateName.SCHEDULABLE, GateStatus.OK, describe_room(placement), at)
 
     own_node = snapshot.find_any_node(node).value
     if own_node is None:
@@ -176,40 +167,6 @@ def _check_room(
     if drain.fellows or member.outlook.until is PendingUntil.NEW_NODE:
         return _check_new_node(member)
     return _check_own_node(member, landing)
-
-
-def _check_room_for_restart(snapshot: ClusterSnapshot, pod: Pod, options: StopOptions) -> Gate:
-    """Require a node for the replacement pod. Its own may have been cordoned or tainted since the pod started."""
-    name = GateName.SCHEDULABLE
-    at = snapshot.nodes.at
-    if not pod.node:
-        return Gate(name, GateStatus.OK, f"{pod.name} has no node to lose", at)
-
-    state = build_scheduling_state(snapshot)
-    placement = find_placement(pod, state)
-    if not placement.nodes:
-        reason = dict(placement.rejections).get(pod.node, "it does not exist")
-        verb = "fits" if placement.is_known else "is known to fit"
-        evidence = f"{pod.node} would not take {pod.name} back ({reason}), and no other node {verb} it"
-        remedy = f"Make {pod.node} accept the pod"
-    elif lost := _find_loss_of_only_room(pod, placement, state):
-        evidence = f"No other node fits {pod.name}, and {lost.describe(pod.node)}"
-        remedy = capitalize_first(lost.remedy)
-    else:
-        own_first = sorted(placement.nodes, key=lambda node: node != pod.node)
-        return Gate(name, GateStatus.OK, _describe_room(replace(placement, nodes=tuple(own_first))), at)
-
-    code = format_no_return_code(pod)
-    if code in options.acknowledged:
-        return Gate(name, GateStatus.OK, f"{evidence} (acknowledged)", at)
-    return Gate(name, GateStatus.BLOCKED, evidence, at, remedy=remedy, code=code)
-
-
-def _find_loss_of_only_room(pod: Pod, placement: Placement, state: SchedulingState) -> LostRoom | None:
-    """Return what Pending pods do to a restarted member, unless it has another node, if only by preemption."""
-    if placement.nodes != (pod.node,) or any(node != pod.node for node in iter_preemption_nodes(pod, state)):
-        return None
-    return find_lost_room(pod, state.nodes[pod.node], state)
 
 
 def _check_new_node(member: _UnplacedMember) -> Gate:
@@ -287,7 +244,7 @@ def _await_replacement(member: _UnplacedMember) -> Gate:
     )
 
 
-def _describe_room(placement: Placement) -> str:
+def describe_room(placement: Placement) -> str:
     first, *more = placement.nodes
     text = f"Fits on {first}"
     if more:
@@ -306,6 +263,16 @@ def _describe_rejections(pod: Pod, node: str, placement: Placement) -> str:
     return f"{text}. {reasons}" if reasons else text
 
 
+def find_unread_gate(snapshot: ClusterSnapshot, pod: Pod, now: float) -> Gate | None:
+    """Return the closed gate while the nodes or the member's volumes are not known."""
+    for observation, subject in ((snapshot.nodes, "Node"), *_list_storage_observations(snapshot, pod)):
+        if not observation.is_fresh(now):
+            status = GateStatus.BLOCKED if observation.denied else GateStatus.WAITING
+            reason = observation.reason or describe_stale(subject)
+            return Gate(GateName.SCHEDULABLE, status, reason, observation.at, is_unread=observation.has_failed)
+    return None
+
+
 def _list_storage_observations(snapshot: ClusterSnapshot, pod: Pod) -> tuple[tuple[Observation[object], str], ...]:
     if not pod.spec.claims:
         return ()
@@ -313,7 +280,7 @@ def _list_storage_observations(snapshot: ClusterSnapshot, pod: Pod) -> tuple[tup
     return ((claims, "PVC"), (snapshot.volumes, "Volume"))
 
 
-def _block_for_data_loss(pod: Pod, evidence: str, at: float) -> Gate:
+def block_for_data_loss(pod: Pod, evidence: str, at: float) -> Gate:
     code = data_loss.format_data_loss_code(pod)
     return Gate(
         GateName.SCHEDULABLE,
@@ -335,23 +302,23 @@ def check_volatile_data(
     planned: PlannedMember | None,
     options: StopOptions,
     now: float,
+    way: Way = Way.DRAIN,
 ) -> Gate | None:
-    """Return the Schedulable gate of a member whose data does not survive the eviction, or None if it does.
+    """Return the Schedulable gate of a member whose data does not survive its stop, or None if it does.
 
     The member resyncs from the leader, so all other members must be serving. As in kubectl drain, deleting an emptyDir
     must be confirmed. If there is no other copy, the loss must have been acknowledged.
     """
     name = GateName.SCHEDULABLE
     at = snapshot.nodes.at
-    leaves_node = data_loss.can_leave_host_path(snapshot, pod)
-    loses_node = data_loss.is_node_removed(snapshot, pod, options)
-    loss_reason = data_loss.data_loss_reason(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
+    fate = data_loss.foresee_fate(snapshot, pod, way, options)
+    loss_reason = data_loss.data_loss_reason(snapshot, ensemble, pod, **fate)
     if loss_reason:
         if data_loss.is_loss_accepted(snapshot, ensemble, pod, options, planned):
             return Gate(name, GateStatus.OK, f"{loss_reason} (accepted)", at)
-        return _block_for_data_loss(pod, loss_reason, at)
+        return block_for_data_loss(pod, loss_reason, at)
 
-    volatile = data_loss.find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node, loses_node=loses_node)
+    volatile = data_loss.find_lost_data(snapshot, ensemble, pod, **fate)
     if not volatile:
         return None
 
@@ -362,7 +329,10 @@ def check_volatile_data(
     down += [server.host for server in find_voters_without_pod(members, snapshot.get_config(ensemble))]
     if down:
         serve_remedy = f"Restore {summarize_names(down)} first. All other members must be up"
-        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=serve_remedy, final=True)
+        # If two such members are down, the repair of one cannot wait for the other.
+        is_repair = way is not Way.DRAIN and not any(is_possibly_serving(m) for m in members if m.pod.uid == pod.uid)
+        code = data_loss.format_data_loss_code(pod) if is_repair else None
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=serve_remedy, final=True, code=code)
 
     if data_loss.is_emptydir_deletion_accepted(volatile, ensemble, pod, options):
         return Gate(name, GateStatus.OK, f"{reason}. Accepted by --delete-emptydir-data", at)

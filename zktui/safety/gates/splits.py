@@ -21,8 +21,8 @@ from zktui.core.zookeeper.two_leaders import Side, find_sides
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.safety.model.finding import Finding, FindingLevel, format_acknowledgment
 from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.safety.snapshot.dependencies import Restart
 from zktui.util.structs import replace
 from zktui.util.text import capitalize_first, join_names, summarize_names
 

@@ -9,9 +9,9 @@ from zktui.core.kube.manager_profiles import OPERATORS, Setting
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.addresses import judge_address
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, ServiceKey
-from zktui.safety.snapshot.dependencies import Restart
 from zktui.util.structs import replace
 from zktui.util.text import join_names
 

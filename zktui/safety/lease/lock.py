@@ -10,6 +10,7 @@ from typing import NoReturn
 from zktui.core.advice import command_hints
 from zktui.core.interfaces import Clock, KubeClient, NoResponse, Rejection, Reply, Success, failure_reason
 from zktui.core.kube.objects import Lease
+from zktui.core.zookeeper.types import Ensemble
 from zktui.safety.lease.holder import (
     LEASE_SECONDS,
     MAX_RENEWAL_AGE,
@@ -74,20 +75,6 @@ async def wait_until_free(
             on_progress(f"{held_by}. Waiting up to {format_duration(remaining)} for the Lease to expire")
         watched_version = lease.resource_version
         await clock.sleep(POLL_INTERVAL)
-
-
-async def lease_conflict_reason(
-    cluster: KubeClient,
-    clock: Clock,
-    namespace: str,
-    observations: LeaseObservations | None = None,
-) -> str:
-    """Return why this namespace's Lease is unavailable, or "" if it is free. See `wait_until_free`."""
-    try:
-        await wait_until_free(cluster, clock, namespace, observations=observations)
-    except RunStartError as error:
-        return error.message.rstrip(".")
-    return ""
 
 
 class LeaseLock:
@@ -228,3 +215,7 @@ def _build_denied_error(verb: str, namespace: str, reply: Rejection) -> LeaseDen
         f"{text}: {reply.message}.",
         "The Lease prevents two operations from stopping members at once. Ask for the zktui-maintain role.",
     )
+
+
+def list_namespaces(ensemble: Ensemble) -> list[str]:
+    return sorted({part.namespace for part in ensemble.parts})

@@ -7,8 +7,24 @@ from msgspec import Struct
 from zktui.core.zookeeper.types import EnsembleKey
 
 OUTAGE_CODE = "outage"
+PERMISSION_CODE = "permission"
+GATE_CLOSED_CODE = "gate-closed"
+"""The code for a closed gate that has none of its own, such as one at which a run would wait before it begins."""
+UPDATING_CODE = "updating"
+UPDATE_HELD_CODE = "update-held"
+DISRUPTION_CODE = "foreign-disruption"
 UPGRADE_CODE = "upgrade"
 VOLATILE_DATA_CODE = "emptydir-data"
+NO_LANDING_CODE = "no-landing"
+"""The code for a member that fits only on its own node. `--yes` acknowledges it, so that the run does not pause."""
+NO_RETURN_CODE = "no-return"
+"""The code for a member that fits on no other node, and that its own node would not take back."""
+NEW_NODE_CODE = "new-node"
+"""The code that lets a member wait for a node that an autoscaler is to add, with --until replaced."""
+TWO_WAITING_CODE = "two-waiting"
+"""The code that lets a member wait for a new node, so that another one can leave the same node after it."""
+TERMINATING_NODE_CODE = "terminating-node"
+"""The code that lets a run drain a node which another program has tainted for termination."""
 
 
 class FindingLevel(enum.StrEnum):
@@ -93,9 +109,24 @@ class Finding(Struct, frozen=True):
         return cls(level, text, remedy, code, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION)
 
     @classmethod
+    def to_block(cls, code: str, text: str, remedy: str = "", command: str = "") -> Finding:
+        """Return a stop that no option lifts. `remedy` introduces the command, if there is one."""
+        return cls(FindingLevel.STOP, text, f"{remedy} {command}".strip(), code, command=command)
+
+    @classmethod
     def to_allow_with(cls, flag: str, text: str, code: str) -> Finding:
         """Return a stop that this switch lifts."""
         return cls(FindingLevel.STOP, text, f"use {flag}", code, remedy_kind=RemedyKind.OPTION, flag=flag)
+
+    @property
+    def is_blocker(self) -> bool:
+        """Whether it is a stop that no acknowledgment lifts."""
+        return self.level is FindingLevel.STOP and not self.needs_acknowledgment
+
+    @property
+    def advice(self) -> str:
+        """The remedy without its command."""
+        return self.remedy.removesuffix(self.command).rstrip()
 
     @property
     def resume_flags(self) -> tuple[str, ...]:
@@ -107,16 +138,7 @@ class Finding(Struct, frozen=True):
 
 def format_acknowledgment(*codes: str) -> tuple[str, ...]:
     """Return the arguments that acknowledge these codes."""
-    return tuple(argument for code in codes for argument in ("--acknowledge", code))
-
-
-NO_LANDING_CODE = "no-landing"
-"""The code for a member that fits only on its own node. `--yes` acknowledges it, so that the run does not pause."""
-NO_RETURN_CODE = "no-return"
-"""The code for a member that fits on no other node, and that its own node would not take back."""
-NEW_NODE_CODE = "new-node"
-"""The code that lets a member wait for a node that an autoscaler is to add, with --until replaced."""
-TWO_WAITING_CODE = "two-waiting"
-"""The code that lets a member wait for a new node, so that another one can leave the same node after it."""
-TERMINATING_NODE_CODE = "terminating-node"
-"""The code that lets a run drain a node which another program has tainted for termination."""
+    arguments: list[str] = []
+    for code in codes:
+        arguments += ["--accept-outage"] if code == OUTAGE_CODE else ["--acknowledge", code]
+    return tuple(arguments)

@@ -72,7 +72,7 @@ class Gate(Struct, frozen=True):
     resume_flags: tuple[str, ...] = ()
     """The arguments of `zktui resume` that would open the gate, if any would."""
     code: str | None = None
-    """The code of the risk that the gate stands for, if `zktui restart` lets the user accept that risk."""
+    """The code of the risk that the gate stands for, if the user can accept that risk outside a drain."""
 
     @classmethod
     def blocked_until(cls, action: Action, name: GateName, evidence: str, at: float, code: str | None = None) -> Gate:

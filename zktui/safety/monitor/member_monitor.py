@@ -3,35 +3,34 @@
 Restarts, rollouts, drills and repairs thus use the same snapshots, gates and rejoin check as a run's state machine.
 """
 
-from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import Protocol
 
 from zktui.core.diagnosis.diagnose import explain_members
 from zktui.core.diagnosis.suspects import find_suspects
 from zktui.core.interfaces import Clock, DynamicClient, KubeClient, LogSource, MemberClient
-from zktui.core.kube.objects import Lease, Pod
+from zktui.core.kube.objects import Lease, Pod, PodTemplate
 from zktui.core.zookeeper.data_comparison import DataComparison
-from zktui.core.zookeeper.types import Ensemble
+from zktui.core.zookeeper.types import Ensemble, Member
 from zktui.readers.failures.lookups import LookupMonitor, LookupReader
-from zktui.safety.gates.evaluate import GateInput, MovedMember, evaluate_gates, evaluate_shared_gates
+from zktui.safety.gates.evaluate import evaluate_gates
 from zktui.safety.gates.member_health import find_difference
+from zktui.safety.gates.quorum import needs_quorum
 from zktui.safety.gates.rejoin import StablePeriod, has_rejoined, not_rejoined_reason, track_members
+from zktui.safety.gates.request import GateInput
 from zktui.safety.lease.lock import LeaseLock
-from zktui.safety.model.errors import RunStartError
-from zktui.safety.model.gate import Gate, GateStatus
+from zktui.safety.model.gate import Gate
 from zktui.safety.model.options import StopOptions
+from zktui.safety.model.ways import Way
 from zktui.safety.monitor.gate_log import GateLog
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.safety.snapshot.collect import read_snapshot
-from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.snapshot.next_revision import NextRevision
 from zktui.safety.snapshot.restart_facts import RestartFacts
 from zktui.safety.snapshot.scope import SnapshotScope
 from zktui.util.structs import replace
-from zktui.util.text import format_duration
 
-GATE_TIMEOUT = 60.0
-"""Seconds, beyond the stabilization period, that a drill or a repair waits for gates that can open by themselves."""
 GATE_POLL_INTERVAL = 1.0
 
 
@@ -71,6 +70,7 @@ class MemberMonitor:
         storage_max_age: float | None = None,
         moving_nodes: frozenset[str] | None = None,
         nodes: tuple[str, ...] = (),
+        next_revision: NextRevision | None = None,
         configs: bool = True,
         sessions: bool = False,
     ) -> ClusterSnapshot:
@@ -82,6 +82,7 @@ class MemberMonitor:
         scope = SnapshotScope(
             (self.ensemble,),
             nodes=nodes,
+            next_revision=next_revision,
             for_gates=for_gates,
             configs=configs,
             sessions=sessions,
@@ -159,6 +160,9 @@ class MemberMonitor:
         """Return the message, followed by the causes that were known at the latest poll."""
         return ". ".join((message, *self._causes))
 
+    def now(self) -> float:
+        return self._clock.now()
+
     @property
     def difference(self) -> DataComparison | None:
         """The comparison that has proven that the members have different data, if any."""
@@ -185,49 +189,39 @@ class MemberMonitor:
             return "still in the stabilization period"
         return not_rejoined_reason(self.snapshot, self.ensemble, pod, self._clock.now())
 
-    def evaluate_gates(
+    def find_member(self, uid: str) -> Member | None:
+        return next((member for member in self.snapshot.list_members(self.ensemble) if member.pod.uid == uid), None)
+
+    async def poll_for_stop(
         self,
-        pod: Pod,
-        options: StopOptions | None,
-        lease: LeaseLock | None,
+        way: Way,
+        pods: Sequence[Pod],
+        options: StopOptions,
         *,
-        restart: Restart = Restart.UPDATE,
-        moved: tuple[MovedMember, ...] = (),
-        evicted: frozenset[str] = frozenset(),
-        accepted_disruptions: frozenset[str] = frozenset(),
-    ) -> tuple[Gate, ...]:
-        """Evaluate the quorum, settled and alone gates for this member on the latest snapshot.
-
-        A command without --spare and --accept-outage passes no `options`. A review passes no `lease`, because it has
-        not acquired one yet. It checks for other holders with `wait_until_free`.
-        """
-        request = replace(
-            self._build_request(pod, options or StopOptions(), [lease] if lease is not None else [], evicted),
-            restart=restart,
-            moved=moved,
-            accepted_disruptions=accepted_disruptions,
-            has_options=options is not None,
+        template: PodTemplate | None = None,
+        storage_max_age: float | None = None,
+        sessions: bool = False,
+    ) -> ClusterSnapshot:
+        """Read what the gates of these members need. `template` is the one that a rollout has yet to set."""
+        nodes = () if way is Way.SIGNAL else tuple(dict.fromkeys(pod.node for pod in pods if pod.node))
+        return await self.poll(
+            nodes=nodes,
+            moving_nodes=frozenset(nodes),
+            next_revision=NextRevision(template) if way.is_rollout else None,
+            configs=self._needs_voter_lists(way, pods, options),
+            storage_max_age=storage_max_age,
+            sessions=sessions,
         )
-        snapshot = self.snapshot if lease is not None else replace(self.snapshot, leases={})
-        gates = evaluate_shared_gates(snapshot, request, pod, self._clock.now())
-        self._gate_log.update(pod.key, gates)
-        return gates
 
-    def evaluate_restart_gates(
-        self, pod: Pod, options: StopOptions, locks: Sequence[LeaseLock] = (), *, evicted: frozenset[str] = frozenset()
-    ) -> tuple[Gate, ...]:
-        """Evaluate all six gates for the eviction of this member alone. The latest poll must have read its node.
+    def _needs_voter_lists(self, way: Way, pods: Sequence[Pod], options: StopOptions) -> bool:
+        """Without a quorum, the lists take so long that all other evidence expires. Read them only if they decide."""
+        members = self.snapshot.list_members(self.ensemble)
+        if way in (Way.EVICTION, Way.SIGNAL):
+            members = [member for member in members if any(pod.uid == member.pod.uid for pod in pods)]
+        return not members or any(needs_quorum(member, options.acknowledged) for member in members)
 
-        `locks` has the Lease of each of the ensemble's namespaces. A review passes none.
-        """
-        snapshot = self.snapshot if locks else replace(self.snapshot, leases={})
-        gates = evaluate_gates(snapshot, self._build_request(pod, options, locks, evicted), self._clock.now())
-        self._gate_log.update(pod.key, gates)
-        return gates
-
-    def _build_request(
-        self, pod: Pod, options: StopOptions, locks: Sequence[LeaseLock], evicted: frozenset[str]
-    ) -> GateInput:
+    def build_gate_input(self, pod: Pod, way: Way, options: StopOptions, locks: Sequence[LeaseLock] = ()) -> GateInput:
+        """`locks` has the Lease of each of the ensemble's namespaces. A review passes none."""
         leases: list[Lease] = [lock.lease for lock in locks if lock.lease is not None]
         return GateInput(
             ensemble=self.ensemble,
@@ -236,43 +230,15 @@ class MemberMonitor:
             options=options,
             holder=locks[0].holder if locks else "",
             leases={lease.namespace: lease for lease in leases},
+            way=way,
             stable_since={uid: period.since for uid, period in self._stable_periods.items()},
-            evicted=evicted,
         )
 
-    async def wait_for_gates(
-        self,
-        lease: LeaseLock,
-        read_gates: Callable[[], Awaitable[Sequence[Gate]]],
-        on_wait: Callable[[str], object] = lambda _: None,
-    ) -> Sequence[Gate]:
-        """Renew the Lease and call `read_gates` until every gate is open, then return those gates.
-
-        Raise `RunStartError` if a gate is blocked, or is still waiting after `GATE_TIMEOUT` plus the stabilization
-        period.
-        """
-        started = self._clock.now()
-        reported: list[str] | None = None
-        while True:
-            renewed = await lease.renew()
-            gates = await read_gates()
-            closed = [gate for gate in gates if not gate.is_open]
-            if blocked := next((gate for gate in closed if gate.status is GateStatus.BLOCKED), None):
-                raise RunStartError(f'Check "{blocked.name.label}" failed. {blocked.evidence}.', blocked.remedy)
-            if renewed and not closed:
-                return gates
-
-            awaited = [f'check "{gate.name.label}" ({gate.evidence})' for gate in closed] or ["the Lease renewal"]
-            timeout = GATE_TIMEOUT + self.ensemble.stabilization_period
-            if self._clock.now() - started >= timeout:
-                hint = next((gate.remedy for gate in closed), "")
-                raise RunStartError(f"Timed out after {format_duration(timeout)} waiting for {awaited[0]}.", hint)
-
-            names = [gate.name.value for gate in closed]
-            if names != reported:
-                reported = names
-                on_wait(f"Waiting for {'; '.join(awaited)}")
-            await self._clock.sleep(GATE_POLL_INTERVAL)
+    def evaluate_gates(self, request: GateInput) -> tuple[Gate, ...]:
+        """Evaluate a member's gates on the latest snapshot, which must come from `poll_for_stop`."""
+        gates = evaluate_gates(self.snapshot, request, self._clock.now())
+        self._gate_log.update(request.pod, gates)
+        return gates
 
 
 class MonitorClients(Protocol):

@@ -11,6 +11,7 @@ from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.server_address import DnsRoute
 from zktui.core.zookeeper.types import Ensemble
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.cluster_snapshot import (
     ClusterSnapshot,
     Observation,
@@ -19,7 +20,7 @@ from zktui.safety.snapshot.cluster_snapshot import (
     gather_by_key,
     observe,
 )
-from zktui.safety.snapshot.dependencies import Restart, gets_newest_template, read_if_allowed
+from zktui.safety.snapshot.dependencies import gets_newest_template, read_if_allowed
 
 
 def is_service_missing(snapshot: ClusterSnapshot, pod: Pod) -> bool:

@@ -49,6 +49,7 @@ from zktui.safety.snapshot.member_queries import (
     read_sessions,
     sync_members,
 )
+from zktui.safety.snapshot.next_revision import assume_release, assume_template
 from zktui.safety.snapshot.owner_labels import add_unselected_pods
 from zktui.safety.snapshot.paths import list_due_in_scope, try_paths
 from zktui.safety.snapshot.permissions import read_permissions
@@ -382,13 +383,15 @@ async def _read_objects(
     snapshot = replace(await base_objects, pods=snapshot.pods)
     if scope.for_gates:
         leaving = [pod for pod in snapshot.list_member_pods(scope.ensembles) if pod.node in scope.nodes]
-        snapshot = replace(snapshot, revisions=await read_revisions(cluster, snapshot, leaving))
+        revisions = await read_revisions(cluster, _assume_next_revision(snapshot, scope), leaving)
+        snapshot = replace(snapshot, revisions=revisions)
 
     capacity_task = None
     filter_task = None
     async with asyncio.TaskGroup() as group:
         if scope.for_gates:
-            capacity_task = group.create_task(_read_member_capacity(cluster, scope, snapshot, prefetch))
+            planned = _assume_next_revision(snapshot, scope)
+            capacity_task = group.create_task(_read_member_capacity(cluster, scope, planned, prefetch))
         if scope.for_drain_filters:
             filter_task = group.create_task(_read_drain_filter_objects(cluster, scope, snapshot))
 
@@ -418,6 +421,13 @@ async def _read_objects(
     if scope.checks != CheckScope():
         snapshot = await read_check_objects(cluster, scope, snapshot)
     return snapshot
+
+
+def _assume_next_revision(snapshot: ClusterSnapshot, scope: SnapshotScope) -> ClusterSnapshot:
+    if scope.next_revision is None:
+        return snapshot
+    (ensemble,) = scope.ensembles
+    return assume_release(assume_template(snapshot, ensemble, scope.next_revision.template), ensemble)
 
 
 async def _read_budgets(

@@ -1,6 +1,5 @@
 """Finds out whether the ConfigMaps and Secrets that members need exist. Only metadata is read."""
 
-import enum
 import math
 from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
@@ -11,21 +10,12 @@ from zktui.core.kube.events import decode_event
 from zktui.core.kube.objects import Pod
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Dependency, Observation, gather_by_key, observe
 from zktui.util.structs import replace
 
 EVENT_MAX_AGE = 600.0
 """The seconds for which a FailedMount Event counts. A kubelet repeats one at least every five minutes."""
-
-
-class Restart(enum.Enum):
-    """How a member is restarted, which decides the spec that it starts with."""
-
-    EVICTION = enum.auto()
-    UPDATE = enum.auto()
-    """The pod is recreated from the newest template, whatever the partition is now."""
-    CONTAINER = enum.auto()
-    """The pod stays, and keeps its volumes."""
 
 
 def gets_newest_template(snapshot: ClusterSnapshot, group: Ensemble, pod: Pod, restart: Restart) -> bool:

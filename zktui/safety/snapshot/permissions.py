@@ -1,14 +1,17 @@
-"""Checks the permissions that a run or a restart will use, with SelfSubjectAccessReviews."""
+"""Checks the permissions that an operation will use, with SelfSubjectAccessReviews."""
 
 from collections.abc import Awaitable, Iterable
 
 from zktui.core.interfaces import KubeClient, Reply
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
+from zktui.safety.model.object_names import LEASE_NAME
+from zktui.safety.model.ways import Way
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation, gather_by_key, observe
 from zktui.safety.snapshot.scope import EvictionTest, SnapshotScope
 
 _Reviews = dict[str, Awaitable[Reply[bool]]]
+_STATEFULSET_VERBS = {Way.REVISION: ("patch",), Way.ROLLBACK: ("patch",), Way.STATEFULSET: ("delete", "create")}
 
 
 async def read_permissions(
@@ -22,9 +25,19 @@ async def read_permissions(
     return await _gather(reviews)
 
 
-async def read_restart_permissions(cluster: KubeClient, ensemble: Ensemble, pod: Pod) -> dict[str, Observation[bool]]:
-    """Return the same for the restart of one member, which changes no node."""
-    return await _gather(_review_evictions(cluster, (pod.namespace,), (ensemble,)))
+async def read_stop_permissions(
+    cluster: KubeClient, ensemble: Ensemble, way: Way, pods: Iterable[Pod]
+) -> dict[str, Observation[bool]]:
+    """Return the same for any other way of stopping these members. The exec of a signal is tried instead."""
+    is_on_delete = way.is_rollout and ensemble.statefulset.update_strategy == "OnDelete"
+    evicted = pods if way is Way.EVICTION or is_on_delete else ()
+    reviews = _review_evictions(cluster, {pod.namespace for pod in evicted}, (ensemble,))
+
+    for verb in _STATEFULSET_VERBS.get(way, ()):
+        name = "" if verb == "create" else ensemble.statefulset.name
+        review = cluster.check_access(verb, "statefulsets.apps", ensemble.namespace, name=name)
+        reviews[f"{verb} statefulsets.apps in {ensemble.namespace}"] = review
+    return await _gather(reviews)
 
 
 def _review_evictions(cluster: KubeClient, namespaces: Iterable[str], ensembles: Iterable[Ensemble]) -> _Reviews:
@@ -35,9 +48,9 @@ def _review_evictions(cluster: KubeClient, namespaces: Iterable[str], ensembles:
 
     ensemble_namespaces = {part.namespace for ensemble in ensembles for part in ensemble.parts}
     for namespace in sorted(ensemble_namespaces):
-        for verb in ("create", "update"):
+        for verb, name in (("create", ""), ("update", LEASE_NAME)):
             permission = f"{verb} leases.coordination.k8s.io in {namespace}"
-            reviews[permission] = cluster.check_access(verb, "leases.coordination.k8s.io", namespace)
+            reviews[permission] = cluster.check_access(verb, "leases.coordination.k8s.io", namespace, name=name)
     return reviews
 
 

@@ -8,6 +8,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
 from zktui.safety.model.workload import Workload
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.safety.snapshot.next_revision import NextRevision
 
 UNSCHEDULED = ""
 """The node name under which the pods without a node are read."""
@@ -51,6 +52,8 @@ class SnapshotScope(Struct, frozen=True):
     """With `for_gates`, whether to search every node for capacity, however long it takes. Gates must be quick."""
     preferred_nodes: tuple[str, ...] = ()
     """The nodes that had capacity for a member when the plan was built. They are read first."""
+    next_revision: NextRevision | None = None
+    """With `for_gates`, the revision for which the members on `nodes` need capacity, if a rollout replaces them."""
     for_drain_filters: bool = False
     """Whether to read what the drain filters need: the PDBs of all the pods' namespaces, owners and other ensembles."""
     permissions_for: EvictionTest | None = None

@@ -6,11 +6,11 @@ from zktui.core.kube.quantity import parse_quantity
 from zktui.operations.rollout.deploy import DeployPlan
 from zktui.operations.rollout.deploy_documents import build_deploy_preview, build_deploy_result
 from zktui.operations.rollout.manifest import DEFAULT_NAME, DeploySpec, find_spec_error
-from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.summary import OperationPreview, OperationResult, ProgressEvent
 from zktui.tui.operations.operation import ProgressCallback
 from zktui.tui.widgets.form import FormField, FormScreen, FormValues
+from zktui.util.structs import replace
 
 FIELDS = (
     FormField("name", "name", DEFAULT_NAME),
@@ -42,17 +42,16 @@ class DeployOperation:
         return build_deploy_preview(self._plan)
 
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
-        plan = self._plan
-        assert plan is not None, "the operation must be prepared before it starts"
+        del confirmation  # The screen has had each stop confirmed by itself.
+        assert self._plan is not None, "the operation must be prepared before it starts"
+        plan = replace(self._plan, review=self._plan.review.acknowledge_all())
         clock = self._service.clients.clock
         result = await self._service.execute_deploy(
             plan,
-            confirmation,
             on_applied=lambda applied: on_progress(ProgressEvent(clock.timestamp(), applied.summary)),
             on_progress=on_progress,
             should_stop=lambda: self._stopped,
             should_wait=lambda: self.is_question_open,
-            waivers=Waivers(acknowledged=build_deploy_preview(plan).stop_codes),
         )
         return build_deploy_result(plan, result)
 

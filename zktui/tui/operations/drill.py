@@ -16,7 +16,9 @@ from zktui.operations.drills.service import DrillService
 from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.operations.summary import OperationPreview, OperationResult, ProgressEvent
 from zktui.safety.journal.event import JournalEvent
+from zktui.safety.model.options import StopOptions
 from zktui.tui.operations.operation import ProgressCallback
+from zktui.util.structs import replace
 
 
 class _DrillOperation:
@@ -54,9 +56,8 @@ class ProcessDrillOperation(_DrillOperation):
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
         review = self._review
         assert review is not None, "the operation must be prepared before it starts"
-        outcome = await self._drills.run_process_drill(
-            review, confirmation, _adapt_progress(on_progress), acknowledged=build_process_preview(review).stop_codes
-        )
+        review = replace(review, safety=review.safety.acknowledge_all())
+        outcome = await self._drills.run_process_drill(review, confirmation, _adapt_progress(on_progress))
         return build_process_result(outcome)
 
 
@@ -72,18 +73,15 @@ class StorageDrillOperation(_DrillOperation):
         self._review: StorageReview | None = None
 
     async def prepare(self) -> OperationPreview:
-        outage = not self._orphan
-        self._review = await self._drills.review_storage(self._ensemble, orphan=self._orphan, accept_outage=outage)
+        options = StopOptions(accept_outage=not self._orphan)  # The user has chosen the drill "with outage".
+        self._review = await self._drills.review_storage(self._ensemble, options, orphan=self._orphan)
         return build_storage_preview(self._review, self._read_only_reason)
 
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
         review = self._review
         assert review is not None, "the operation must be prepared before it starts"
-        outage = not self._orphan
-        codes = build_storage_preview(review).stop_codes
-        outcome = await self._drills.run_storage_drill(
-            review, confirmation, _adapt_progress(on_progress), accept_outage=outage, acknowledged=codes
-        )
+        review = replace(review, safety=review.safety.acknowledge_all())
+        outcome = await self._drills.run_storage_drill(review, confirmation, _adapt_progress(on_progress))
         return build_storage_result(outcome)
 
 

@@ -1,4 +1,4 @@
-"""The screen for one operation: its preview, obstacles, confirmation and progress."""
+"""The screen for one operation: its preview, confirmation and progress."""
 
 from collections.abc import Sequence
 from typing import ClassVar
@@ -13,7 +13,6 @@ from zktui.core.diagnosis.rules.activity import ROLLOUT_RUNNING
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.monitoring.live_diagnosis import LiveDiagnosis
 from zktui.operations.summary import OperationPreview, OperationResult, ProgressKind
-from zktui.safety.model.finding import Finding
 from zktui.safety.model.unknown_servers import get_confirmation
 from zktui.session import Session
 from zktui.tui.ensemble.banner import Banner
@@ -31,13 +30,11 @@ from zktui.tui.widgets.page import Page, PageRow, build_heading, build_row
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.question import Question, QuestionScreen, Withdrawal
 from zktui.tui.widgets.type_ahead import TypeAheadGuardMixin
-from zktui.util.document import FAILED, Document, Paragraph, Styled, TextStyle, build_section
+from zktui.util.document import Paragraph, Styled, TextStyle, build_section
 from zktui.util.text import format_time, to_sentence
 
 REFRESH_INTERVAL = 0.2
 """Seconds between checks for new progress lines."""
-MAX_CONFIRMED_OBSTACLES = 3
-"""The number of problems that the confirmation repeats. The preview lists them all."""
 
 
 class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
@@ -185,29 +182,35 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
         preview = self._preview
         if preview is None or not preview.can_start or self._run is not None:
             return
-        self._acknowledge(preview, preview.stops)
+        self._acknowledge(preview, preview.review.missing_codes)
 
-    def _acknowledge(self, preview: OperationPreview, stops: Sequence[Finding]) -> None:
-        """Ask for a typed confirmation of each stop in turn, and then ask whether to start."""
-        if not stops:
+    def _acknowledge(self, preview: OperationPreview, codes: Sequence[str]) -> None:
+        """Ask for a typed confirmation of each code in turn, and then ask whether to start."""
+        if not codes:
             self._confirm(preview)
             return
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
-                self._acknowledge(preview, stops[1:])
+                self._acknowledge(preview, codes[1:])
 
-        rows = [build_row("", [Span(to_sentence(stops[0].text), Tone.BLOCKED)])]
-        confirmation = get_confirmation(stops[0].code) or stops[0].code
+        stops = (stop for stop in preview.review.unacknowledged if stop.code == codes[0])
+        rows = [build_row("", [Span(to_sentence(stop.text), Tone.BLOCKED)]) for stop in stops]
+        confirmation = get_confirmation(codes[0]) or codes[0]
         dialog = ConfirmScreen("Accept this risk?", rows, "accept the risk", confirmation=confirmation, danger=True)
         get_app(self).push_screen(dialog, on_answered)
 
     def _confirm(self, preview: OperationPreview) -> None:
-        rows = build_document_rows(_build_confirmation(preview), full_names=True, margin=0)
+        summary = build_section("", Paragraph(Styled(preview.summary, TextStyle.STRONG)))
+        rows = build_document_rows((summary,), full_names=True, margin=0)
         confirmation = preview.confirmation
         title = f"{self._operation.title}?"
         dialog = ConfirmScreen(
-            title, rows, self._operation.verb, confirmation=confirmation, danger=bool(preview.obstacles or confirmation)
+            title,
+            rows,
+            self._operation.verb,
+            confirmation=confirmation,
+            danger=bool(preview.review.problems or confirmation),
         )
 
         def on_answered(confirmed: bool | None) -> None:
@@ -247,21 +250,6 @@ def _build_status_span(result: OperationResult | None) -> Span:
     if result.is_unknown:
         return Span("? outcome unknown", Tone.WAITING)
     return Span("✓ done", Tone.SAFE) if result.succeeded else Span("✗ not completed", Tone.BLOCKED)
-
-
-def _build_confirmation(preview: OperationPreview) -> Document:
-    """Repeat the summary, and the obstacles that the confirmation overrides."""
-    shown = preview.obstacles[:MAX_CONFIRMED_OBSTACLES]
-    hidden = len(preview.obstacles) - len(shown)
-    return (
-        build_section("", Paragraph(Styled(preview.summary, TextStyle.STRONG))),
-        build_section(
-            "",
-            Paragraph(Styled("You are overriding:", TextStyle.WARNING)) if shown else None,
-            (Paragraph(to_sentence(obstacle.text), FAILED) for obstacle in shown),
-            Paragraph(f"and {hidden} more (see the preview)", indent=1) if hidden else None,
-        ),
-    )
 
 
 def _identify_progress(run: OperationRun) -> tuple[int, str, bool]:

@@ -30,8 +30,7 @@ class RestartOperation:
         del confirmation  # The screen has had each stop confirmed by itself.
         review = self._review
         assert review is not None, "the operation must be prepared before it starts"
-        codes = frozenset(stop.code for stop in review.unacknowledged)
-        review = replace(review, request=replace(review.request, acknowledged=codes))
+        review = replace(review, safety=review.safety.acknowledge_all())
 
         self._is_stopped = False
         controls = RestartControls(on_progress, lambda: self._is_stopped, lambda: self.is_question_open)

@@ -8,7 +8,6 @@ from zktui.operations.rollout.documents import (
     build_update_preview,
     build_update_result,
 )
-from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
@@ -85,15 +84,14 @@ class UpdateOperation:
         return build_update_preview(self._plan)
 
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
-        plan = self._plan
-        assert plan is not None, "the operation must be prepared before it starts"
+        del confirmation  # The screen has had each stop confirmed by itself.
+        assert self._plan is not None, "the operation must be prepared before it starts"
+        plan = replace(self._plan, review=self._plan.review.acknowledge_all())
         result = await self._service.execute_update(
             plan,
-            confirmation,
             on_progress,
             lambda: self._stopped,
             should_wait=lambda: self.is_question_open,
-            waivers=Waivers(acknowledged=build_update_preview(plan).stop_codes),
         )
         return build_update_result(plan, result)
 

@@ -1,11 +1,12 @@
 """A drill's findings depend on what it restarts."""
 
+from zktui.operations.drills.findings import check_latest_poll
+
 from tests.tables import for_each
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.kube.objects import PodSpec
-from zktui.operations.drills.findings import check_latest_poll
+from zktui.safety.model.ways import Restart
 from zktui.safety.monitor.member_monitor import create_monitor
-from zktui.safety.snapshot.dependencies import Restart
 
 
 @for_each(

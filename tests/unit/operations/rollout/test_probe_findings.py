@@ -2,10 +2,10 @@
 
 import pytest
 from msgspec.structs import replace
+from zktui.operations.rollout.findings import review_replacements
 
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.kube.objects import Container, PodSpec
-from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.safety.gates.unready_address import UNREADY_ADDRESS_CODE
 from zktui.safety.model.finding import FindingLevel

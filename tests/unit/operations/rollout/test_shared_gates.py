@@ -2,6 +2,7 @@
 
 import pytest
 from msgspec.structs import replace
+from zktui.operations.rollout.findings import review_replacements
 
 from tests.unit.core.builders import make_statefulset, make_storage
 from tests.unit.operations.rollout.helpers import (
@@ -23,7 +24,6 @@ from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import MemberStorage
 from zktui.operations.rollout.documents import build_rollout_result, build_update_preview
-from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.member_order import describe_quorum
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import AbortCause, RolloutStatus

@@ -11,7 +11,8 @@ from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from zktui.core.kube.objects import Lease, PodSpec, StatefulSet
 from zktui.core.zookeeper.types import EnsembleConfig, ServerMode, Zxid
 from zktui.maintenance.model.options import Options
-from zktui.safety.gates.evaluate import GateInput, evaluate_gates
+from zktui.safety.gates.evaluate import evaluate_gates
+from zktui.safety.gates.request import GateInput
 from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.safety.snapshot.scope import SnapshotScope

@@ -6,8 +6,9 @@ from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine import node_steps
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.run import NodeStep, PodStep
-from zktui.safety.gates.evaluate import GateInput, MovedMember, evaluate_settled_gate
 from zktui.safety.gates.rejoin import StablePeriod
+from zktui.safety.gates.request import GateInput, MovedMember
+from zktui.safety.gates.settled import evaluate_settled_gate
 
 LEADER_NEXT = (
     THREE.given(dwell=None)

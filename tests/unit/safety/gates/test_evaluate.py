@@ -9,7 +9,7 @@ from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE
 from tests.unit.safety.gates.gate_inputs import BLOCKED, LEASE, OK, WAITING, GateCase
 from zktui.core.kube.objects import Container, Lease, PodSpec, Taint
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, Server, ServerMode, ServerRole
-from zktui.safety.gates.evaluate import MovedMember
+from zktui.safety.gates.request import MovedMember
 from zktui.safety.model.finding import ActionKind, RemedyKind
 from zktui.safety.model.gate import GateName, GateStatus
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation

@@ -34,7 +34,7 @@ from zktui.safety.gates.rejoin import StablePeriod
 from zktui.safety.lease.run_header import RunStatus
 from zktui.safety.model.errors import UnacknowledgedFindingError
 from zktui.safety.model.finding import Finding, FindingLevel
-from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.member_queries import POLL_TIMEOUT
 from zktui.safety.snapshot.restart_facts import RestartFacts
 

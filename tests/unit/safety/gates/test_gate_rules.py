@@ -38,9 +38,10 @@ from zktui.core.kube.objects import OwnerReference, PodSpec, Taint
 from zktui.core.zookeeper.types import MemberDetail, ServerMode, VoterView
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import PodStep
-from zktui.safety.gates.evaluate import MovedMember, evaluate_gates, evaluate_shared_gates
+from zktui.safety.gates.evaluate import evaluate_gates, evaluate_shared_gates
 from zktui.safety.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.safety.gates.quorum_rule import is_unavoidable_outage
+from zktui.safety.gates.request import MovedMember
 from zktui.safety.gates.schedulable import LandingInput
 from zktui.safety.model.finding import Action, ActionKind, RemedyKind
 from zktui.safety.model.gate import Gate, GateName, GateStatus

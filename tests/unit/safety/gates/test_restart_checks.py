@@ -30,9 +30,9 @@ from zktui.safety.gates import data_loss
 from zktui.safety.gates.evaluate import evaluate_shared_gates
 from zktui.safety.gates.restart_checks import RESTART_CODES, check_restart_facts, find_restart_gate
 from zktui.safety.model.gate import GateStatus
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.admission import Admission, AdmissionStatus
 from zktui.safety.snapshot.cluster_snapshot import Observation
-from zktui.safety.snapshot.dependencies import Restart
 from zktui.safety.snapshot.paths import list_paths
 from zktui.safety.snapshot.restart_facts import RestartFacts
 

@@ -18,7 +18,7 @@ from zktui.safety.gates.rollout_in_progress import check_update
 from zktui.safety.gates.splits import find_split_stop
 from zktui.safety.model.finding import FindingLevel
 from zktui.safety.model.gate import GateName, GateStatus
-from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.restart_facts import RestartFacts
 
 SPLIT, ASSUMED, TWO_LEADERS = "split-possible", "voter-list-assumed", "two-leaders"

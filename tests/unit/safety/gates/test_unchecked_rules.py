@@ -12,7 +12,7 @@ from zktui.core.zookeeper.types import MemberStorage
 from zktui.readers.containers.exec_failures import is_unanswered
 from zktui.safety.gates.restart_checks import check_restart_facts, find_restart_gate
 from zktui.safety.model.gate import GateStatus
-from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.restart_facts import RestartFacts
 
 DENIED_DISK = MemberStorage(NOW, error=NO_EXEC_REASON, denied=True)

@@ -19,7 +19,7 @@ from zktui.safety.gates.restart_checks import check_restart_facts, find_restart_
 from zktui.safety.gates.unchecked import UNINSPECTED_CODE
 from zktui.safety.gates.unready_address import UNREADY_ADDRESS_CODE
 from zktui.safety.model.finding import FindingLevel
-from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.restart_facts import refresh_addresses
 
 SERVING = Container("zookeeper", "zookeeper:3.9", readiness_command=(PROBE_PATH, "2181", "serving"))

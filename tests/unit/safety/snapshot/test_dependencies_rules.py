@@ -8,8 +8,9 @@ from tests.unit.maintenance.cases import DENIED, FAILED, NOW, THREE, TIMESTAMP, 
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.objects import Container, PodSpec
 from zktui.core.kube.required_objects import RequiredObject
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.cluster_snapshot import Observation
-from zktui.safety.snapshot.dependencies import Restart, find_failed_mounts, list_dependencies, refresh_dependencies
+from zktui.safety.snapshot.dependencies import find_failed_mounts, list_dependencies, refresh_dependencies
 from zktui.util.text import format_rfc3339
 
 SECRET = RequiredObject("Secret", "password")

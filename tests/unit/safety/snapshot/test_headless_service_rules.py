@@ -9,9 +9,9 @@ from zktui.core.interfaces import Rejection, Success
 from zktui.core.zookeeper.peer_paths import PathResult, PathStatus
 from zktui.safety.gates.peer_links import find_link_warning
 from zktui.safety.gates.restart_checks import find_restart_gate
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.addresses import refresh_services
 from zktui.safety.snapshot.cluster_snapshot import Observation
-from zktui.safety.snapshot.dependencies import Restart
 from zktui.safety.snapshot.paths import list_paths, try_paths
 
 LEADER = "zk-1"

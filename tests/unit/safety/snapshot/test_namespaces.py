@@ -13,7 +13,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.state.stored_ensemble import ensemble_from_json, list_namespaces, owner_groups_to_json
-from zktui.safety.review.preflight import check_ensemble
+from zktui.safety.review.ensemble import check_ensemble
 from zktui.safety.snapshot.affected_ensembles import find_ensembles
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.safety.snapshot.collect import read_ensemble_pods

@@ -9,8 +9,8 @@ from tests.unit.maintenance.cases import NOW, THREE
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.kube.api_resources import PODS
 from zktui.safety.gates.replacement import list_admissions
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.admission import AdmissionStatus, TemplateChange, try_admission
-from zktui.safety.snapshot.dependencies import Restart
 from zktui.safety.snapshot.quotas import compute_usage
 from zktui.safety.snapshot.restart_facts import RestartFacts
 

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any, cast
 
 import msgspec
+from msgspec import ValidationError, convert
 
 from zktui.clients.kube.api.dynamic_client import decode_document
 from zktui.clients.kube.api.list_cache import ListCache, ListResult, WatchedList
@@ -31,6 +32,8 @@ from zktui.clients.kube.api.resources import (
 from zktui.clients.kube.api.taints import build_taint_patch
 from zktui.clients.kube.codec import decode as codec
 from zktui.clients.kube.codec import structs
+from zktui.clients.kube.codec.pod import decode_template
+from zktui.clients.kube.codec.structs import PodTemplateSpec
 from zktui.clients.kube.rest.official_client import JSON_PATCH
 from zktui.clients.kube.rest.transport import MERGE_PATCH, RetryBudget, Transport, join_path
 from zktui.core.interfaces import DeltaSource, EvictionReceipt, NoResponse, Rejection, Reply, Success
@@ -247,6 +250,12 @@ class HttpKubeClient:
 
     async def get_revision_template(self, namespace: str, name: str) -> Reply[PodTemplate]:
         return await self._get(REVISION_TEMPLATES, namespace, name)
+
+    def decode_template(self, template: Unstructured) -> PodTemplate | None:
+        try:
+            return decode_template(convert(template, PodTemplateSpec))
+        except ValidationError:
+            return None
 
     async def get_service(self, namespace: str, name: str) -> Reply[Unstructured]:
         path = build_path(SERVICES, namespace, name)

@@ -17,11 +17,12 @@ from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.intent import Intent, IntentVerb
 from zktui.maintenance.state.run_state import StepContext, find_node, find_pod
 from zktui.safety.gates.data_loss import can_leave_node
-from zktui.safety.gates.evaluate import GateInput, MovedMember, evaluate_gates
+from zktui.safety.gates.evaluate import evaluate_gates
 from zktui.safety.gates.foreign_disruptions import list_waived_nodes
 from zktui.safety.gates.no_rollout import check_node_ready
 from zktui.safety.gates.phrases import describe_eviction_budget
 from zktui.safety.gates.quorum_rule import is_possibly_serving, is_unavoidable_outage
+from zktui.safety.gates.request import GateInput, MovedMember
 from zktui.safety.gates.schedulable import LandingInput
 from zktui.safety.journal.event import JournalKind
 from zktui.safety.lease.run_header import RunStatus

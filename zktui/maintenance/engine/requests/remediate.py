@@ -19,7 +19,7 @@ from zktui.maintenance.state.effects import CreateBudget, DeleteClaim, DeletePod
 from zktui.maintenance.state.intent import IntentVerb
 from zktui.maintenance.state.out_of_service import find_in_service_action
 from zktui.maintenance.state.run_state import MachineState, RequestedAction, StepContext, find_node
-from zktui.safety.gates.evaluate import evaluate_shared_gates
+from zktui.safety.gates.evaluate import evaluate_gates
 from zktui.safety.gates.foreign_disruptions import build_taint_reason
 from zktui.safety.journal.event import JournalEvent, JournalKind
 from zktui.safety.journal.file import Journal
@@ -27,13 +27,17 @@ from zktui.safety.lease.holder import OperationKind, format_holder, generate_run
 from zktui.safety.lease.lock import LeaseLock
 from zktui.safety.model.errors import RunStartError
 from zktui.safety.model.finding import Action, ActionKind
-from zktui.safety.model.gate import Gate
+from zktui.safety.model.options import StopOptions
 from zktui.safety.model.pause_reason import PauseReason
+from zktui.safety.model.review import Review
+from zktui.safety.model.ways import Way
 from zktui.safety.monitor.member_monitor import MemberMonitor
+from zktui.safety.review.last_check import judge_again, wait_until_clear
+from zktui.safety.review.request import StopRequest
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.safety.snapshot.collect import read_snapshot
-from zktui.safety.snapshot.dependencies import Restart
 from zktui.safety.snapshot.owner_labels import drop_added_labels
+from zktui.safety.snapshot.restart_facts import STORAGE_MAX_AGE
 from zktui.safety.snapshot.scope import SnapshotScope
 from zktui.util.structs import replace
 
@@ -165,9 +169,10 @@ def _send_next_change(ctx: StepContext) -> None:
 
 
 def _require_open_gates(ctx: StepContext, action: Action) -> None:
-    """Raise `RemediationRejectedError` unless the member that this repair replaces passes the shared gates."""
+    """Raise `RemediationRejectedError` unless the member that this repair replaces passes its gates."""
     ensemble, pod = find_member(action.target, ctx.snapshot, ctx.state.ensembles)
-    for gate in evaluate_shared_gates(ctx.snapshot, build_gate_input(ctx, ensemble, pod.key), pod, ctx.now):
+    request = replace(build_gate_input(ctx, ensemble, pod.key), way=Way.VOLUME)
+    for gate in evaluate_gates(ctx.snapshot, request, ctx.now):
         if not gate.is_open:
             raise RemediationRejectedError(
                 "check-failing", f'check "{gate.name.label}" is failing ({gate.evidence}). Try again when it passes'
@@ -258,22 +263,23 @@ async def _wait_for_gates(
     clock: Clock,
     acknowledged: Collection[str],
 ) -> None:
-    """Wait until the member that this repair replaces passes the shared gates.
+    """Wait until the member that this repair replaces passes its gates.
 
     Raise `RemediationRejectedError` or `RunStartError` if it cannot.
     """
     monitor.compares_data = DATA_DIFFERS not in acknowledged
     await monitor.poll(for_gates=False)  # The first snapshot only begins the comparison of the data.
 
-    async def read_gates() -> Sequence[Gate]:
-        snapshot = await monitor.poll()
+    async def read_review() -> Review:
+        snapshot = await monitor.poll(storage_max_age=STORAGE_MAX_AGE)
         ensembles = (monitor.ensemble,)
         # Fail now if it would be rejected.
         plan_remediation(action, confirmation, snapshot, ensembles, clock.now(), acknowledged=acknowledged)
         _, pod = find_member(action.target, snapshot, ensembles)
-        return monitor.evaluate_gates(pod, options=None, lease=lease, restart=Restart.EVICTION)
+        request = StopRequest(Way.VOLUME, StopOptions(acknowledged=frozenset(acknowledged)))
+        return judge_again(monitor, request, [pod], [lease])
 
-    await monitor.wait_for_gates(lease, read_gates)
+    await wait_until_clear(monitor, clock, [lease], read_review)
 
 
 def list_affected_namespaces(

@@ -12,14 +12,14 @@ from zktui.core.advice import command_hints
 from zktui.core.diagnosis.rules.clients import CLIENT_CODES
 from zktui.core.diagnosis.rules.data import DATA_MAY_DIFFER, DIGEST_MISMATCH
 from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
-from zktui.maintenance.service import GATE_CLOSED_CODE, NodePlan, Plan
+from zktui.maintenance.service import NodePlan, Plan
 from zktui.operations.checks.inventory.drain_preview import DrainPreview
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult, find_worst_result
 from zktui.safety.gates.restart_checks import RESTART_CODES
 from zktui.safety.gates.unchecked import UNCHECKED_CODE, UNINSPECTED_CODE
 from zktui.safety.model.client_impact import LINGERING_WORST_GAP
-from zktui.safety.model.finding import Finding, FindingLevel, RemedyKind
+from zktui.safety.model.finding import GATE_CLOSED_CODE, Finding, FindingLevel, RemedyKind
 from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.safety.model.placement import PlannedMember
 from zktui.safety.snapshot.certificates import UNKNOWN_CODE as UNKNOWN_CERTIFICATE_CODE

@@ -53,8 +53,8 @@ def check_revisions(inventory: Inventory) -> Check:
     if not can_advise_resuming(inventory.ensemble, inventory.members, inventory.config.value):
         fix_note = " Do not finish it, because the voter lists allow two leaders."
     elif inventory.ensemble.is_statefulset and not is_operator_managed(inventory):
-        resume = format_continue_command("resume", inventory.ensemble.statefulset, inventory.members)
-        undo = format_continue_command("undo", inventory.ensemble.statefulset, inventory.members)
+        resume = format_continue_command("resume", inventory.ensemble, inventory.members, inventory.config.value)
+        undo = format_continue_command("undo", inventory.ensemble, inventory.members, inventory.config.value)
         fix_note = f" To finish the rollout, run `{resume}`. To roll back, run `{undo}`."
 
     owners = format_owners(inventory.ensemble.parts)

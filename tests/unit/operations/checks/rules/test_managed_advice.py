@@ -17,7 +17,7 @@ from zktui.operations.checks.inventory.model import Lookup
 from zktui.operations.checks.model import CheckResult, changes_template
 from zktui.operations.checks.runner import run_checks
 from zktui.safety.gates.restart_checks import check_restart_facts
-from zktui.safety.snapshot.dependencies import Restart
+from zktui.safety.model.ways import Restart
 from zktui.safety.snapshot.restart_facts import RestartFacts
 from zktui.tui.checks.rows import format_for_clipboard
 

@@ -1,0 +1,69 @@
+"""The snapshot on which a review evaluates the gates of a later member, once the earlier ones are back."""
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+
+from zktui.core.kube.objects import DisruptionBudget, Pod
+from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode, VoterView
+from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.util.structs import replace
+
+
+def assume_recovered(
+    snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], moved: Collection[str], *, keeps_nodes: bool = False
+) -> ClusterSnapshot:
+    """Assume that the members of these UIDs are healthy, and that minReadySeconds has passed.
+
+    They have left their nodes, unless `keeps_nodes` is set.
+    """
+    moved_pods = [pod for pod in snapshot.list_member_pods(ensembles) if pod.uid in moved]
+    configs = {key: replace(read, value=_recover_config(read.value, moved)) for key, read in snapshot.configs.items()}
+    return replace(
+        snapshot,
+        pods=_change_objects(snapshot.pods, lambda pod: _recover_pod(pod, moved, keeps_node=keeps_nodes)),
+        reports={uid: _recover_report(report, moved, snapshot.at) for uid, report in snapshot.reports.items()},
+        configs=configs,
+        budgets=_change_objects(snapshot.budgets, lambda budget: _recover_budget(budget, moved_pods)),
+        statefulsets=_change_objects(snapshot.statefulsets, lambda owner: replace(owner, min_ready_seconds=0)),
+    )
+
+
+def _change_objects[K, T](
+    lists: Mapping[K, Observation[tuple[T, ...]]], change: Callable[[T], T]
+) -> dict[K, Observation[tuple[T, ...]]]:
+    """Apply the change to every listed object. A failed read stays as it is."""
+    changed = dict(lists)
+    for key, read in lists.items():
+        if read.value is not None:
+            changed[key] = replace(read, value=tuple(map(change, read.value)))
+    return changed
+
+
+def _recover_pod(pod: Pod, moved: Collection[str], *, keeps_node: bool) -> Pod:
+    if pod.uid not in moved:
+        return pod
+    node = pod.node if keeps_node else ""
+    return replace(pod, node=node, phase="Running", ready=True, deleting_since=None, disruption_target="")
+
+
+def _recover_report(report: MemberReport, moved: Collection[str], now: float) -> MemberReport:
+    if report.pod.uid in moved:
+        return MemberReport(report.pod, now, report.mode if report.has_serving_role else ServerMode.FOLLOWER)
+    if moved and report.detail is not None:  # A leader's count of synced followers predates the moves.
+        return replace(report, detail=replace(report.detail, synced_followers=None))
+    return report
+
+
+def _recover_config(config: EnsembleConfig | None, moved: Collection[str]) -> EnsembleConfig | None:
+    """Give the moved members the current membership, which a restarted server reads."""
+    if config is None or config.voter_views is None:
+        return config
+    new_views = dict.fromkeys(moved, VoterView(config.servers, config.source))
+    return replace(config, voter_views={**config.voter_views, **new_views})
+
+
+def _recover_budget(budget: DisruptionBudget, moved: Sequence[Pod]) -> DisruptionBudget:
+    recovered = sum(budget.covers(pod) and (pod.is_terminating or not pod.ready) for pod in moved)
+    if not recovered:
+        return budget
+    healthy = budget.current_healthy + recovered
+    return replace(budget, current_healthy=healthy, disruptions_allowed=max(0, healthy - budget.desired_healthy))
