@@ -9,6 +9,7 @@ from tests.unit.operations.drills.fakes import FakeDrillCluster, FakeDynamicClie
 from zktui.core.interfaces import Success
 from zktui.operations.restart.model import RestartClients, RestartControls, RestartRequest
 from zktui.operations.restart.service import RestartService
+from zktui.safety.model.options import StopOptions
 
 
 class FakeObjects(FakeDynamicClient):
@@ -51,8 +52,8 @@ class RestartHarness:
     async def let_pass(self, seconds):
         await self.wait_for(self.clock.sleep(seconds))
 
-    async def review(self, member, *acknowledged, **request):
-        request = RestartRequest(member, acknowledged=frozenset(acknowledged), **request)
+    async def review(self, member, *acknowledged, spare=None, **request):
+        request = RestartRequest(member, options=StopOptions(spare=spare).acknowledge(acknowledged), **request)
         return await self.wait_for(self.service.review(self.world.get_ensemble(), request))
 
     def start(self, review):
@@ -67,4 +68,4 @@ class RestartHarness:
 
 
 def list_stop_codes(review):
-    return [stop.code for stop in review.unacknowledged]
+    return [stop.code for stop in review.safety.unacknowledged]

@@ -8,20 +8,19 @@ from tests.unit.operations.restart.harness import RestartHarness, list_stop_code
 from zktui.core.kube.objects import Taint
 from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.restart.model import RestartStatus
-from zktui.operations.summary import ObstacleCode
 from zktui.safety.model.errors import ReadOnlyError, RunStartError
 from zktui.safety.model.gate import GateName
 
 
 def list_closed_gates(review):
-    return [gate.name for gate in review.gates if not gate.is_open]
+    return [gate.name for gate in review.safety.gates if not gate.is_open]
 
 
 async def test_healthy_member_passes_all_six_gates_without_a_change(tmp_path):
     harness = RestartHarness(tmp_path)
     review = await harness.review("zk-1")
-    assert review.is_clear
-    assert [gate.name for gate in review.gates] == list(GateName)
+    assert review.safety.is_clear
+    assert [gate.name for gate in review.safety.gates] == list(GateName)
     assert harness.cluster.calls == []
     assert harness.world.leases == {}
 
@@ -41,12 +40,12 @@ async def test_leader_is_refused_without_one(tmp_path):
     await harness.let_pass(30)
     review = await harness.review("leader")
     assert review.member is None
-    assert review.obstacles
+    assert review.safety.blockers
 
 
 @pytest.mark.parametrize("world", [{"spare_nodes": 0}, {"local_volumes": True}])
 async def test_own_node_is_a_place_to_land(tmp_path, world):
-    assert (await RestartHarness(tmp_path, **world).review("zk-1")).is_clear
+    assert (await RestartHarness(tmp_path, **world).review("zk-1")).safety.is_clear
 
 
 @pytest.mark.parametrize("change", [{"unschedulable": True}, {"taints": (Taint("dedicated", "NoSchedule"),)}])
@@ -54,7 +53,7 @@ async def test_node_that_would_not_take_the_member_back_needs_acknowledgment(tmp
     harness = RestartHarness(tmp_path, local_volumes=True)
     vars(harness.world.nodes["node-2"]).update(change)
     assert list_stop_codes(await harness.review("zk-1")) == ["no-return:default/zk-1"]
-    assert (await harness.review("zk-1", "no-return:default/zk-1")).is_clear
+    assert (await harness.review("zk-1", "no-return:default/zk-1")).safety.is_clear
 
 
 async def test_member_on_cordoned_node_may_land_on_another(tmp_path):
@@ -72,8 +71,8 @@ async def test_serving_member_is_refused_while_another_is_down(tmp_path):
     await harness.let_pass(5)
 
     review = await harness.review(healthy.name, f"silent-member:default/{healthy.name}", "outage")
-    assert down.name in review.obstacles[0].text
-    assert all(obstacle.command is None for obstacle in review.obstacles)
+    assert down.name in review.safety.blockers[0].text
+    assert all(not blocker.command for blocker in review.safety.blockers)
     with pytest.raises(RunStartError):
         await harness.run(review)
     assert harness.evicted == []
@@ -84,8 +83,8 @@ async def test_five_voters_keep_a_spare_unless_it_is_waived(tmp_path):
     down, healthy, *_ = harness.followers
     harness.world.crash(down, math.inf)
     await harness.let_pass(5)
-    assert "--spare 0" in (await harness.review(healthy.name)).obstacles[0].hint
-    assert (await harness.review(healthy.name, spare=0)).is_clear
+    assert "--spare 0" in (await harness.review(healthy.name)).safety.blockers[0].remedy
+    assert (await harness.review(healthy.name, spare=0)).safety.is_clear
 
 
 @pytest.mark.parametrize("replicas", [1, 2])
@@ -93,7 +92,7 @@ async def test_outage_needs_acceptance(tmp_path, replicas):
     harness = RestartHarness(tmp_path, replicas=replicas)
     review = await harness.review("zk-0")
     assert list_stop_codes(review) == ["outage"]
-    assert "--accept-outage" in review.unacknowledged[0].remedy
+    assert "--accept-outage" in review.safety.unacknowledged[0].remedy
     assert (await harness.restart("zk-0", "outage")).status is RestartStatus.DONE
 
 
@@ -119,14 +118,14 @@ async def test_all_stops_are_listed_at_once(tmp_path):
     for missing in codes:
         others = [code for code in codes if code != missing]
         assert list_stop_codes(await harness.review("zk-1", *others)) == [missing]
-    assert (await harness.review("zk-1", *codes)).is_clear
+    assert (await harness.review("zk-1", *codes)).safety.is_clear
 
 
-async def test_rolling_update_is_an_obstacle(tmp_path):
+async def test_rolling_update_blocks(tmp_path):
     harness = RestartHarness(tmp_path, startup_factor=20)
     harness.world.change_template()
     await harness.let_pass(2)
-    assert (await harness.review("zk-0", "upgrade")).obstacles
+    assert (await harness.review("zk-0", "upgrade")).safety.blockers
 
 
 async def test_member_that_would_not_be_recreated_is_refused(tmp_path):
@@ -134,7 +133,7 @@ async def test_member_that_would_not_be_recreated_is_refused(tmp_path):
     harness.world.crash(harness.world.find_pod("zk-0"), math.inf)
     await harness.let_pass(30)
     review = await harness.review("zk-3", spare=0)
-    assert review.obstacles
+    assert review.safety.blockers
     assert list_closed_gates(review) == [GateName.NO_ROLLOUT]
 
 
@@ -159,8 +158,8 @@ async def test_member_that_is_down_needs_no_quorum(tmp_path):
 async def test_refusal_by_the_pdb_alone_prints_the_kubectl_command(tmp_path):
     harness = RestartHarness(tmp_path, ordered=False)
     first, _ = await lose_quorum(harness, by=harness.world.crash)
-    (obstacle,) = (await harness.review(first.name)).obstacles
-    assert obstacle.command == f"kubectl -n default delete pod {first.name}"
+    (blocker,) = (await harness.review(first.name)).safety.blockers
+    assert blocker.command == f"kubectl -n default delete pod {first.name}"
 
 
 async def test_way_around_the_pdb_is_withheld_while_anything_else_objects(tmp_path):
@@ -169,23 +168,23 @@ async def test_way_around_the_pdb_is_withheld_while_anything_else_objects(tmp_pa
     first, _ = await lose_quorum(harness, by=harness.world.crash)
     review = await harness.review(first.name)
     assert list_stop_codes(review) == ["upgrade"]
-    assert [obstacle.command for obstacle in review.obstacles] == [None]
+    assert [blocker.command for blocker in review.safety.blockers] == [""]
 
 
 async def test_data_checks_apply_to_a_member_that_is_down(tmp_path):
     harness = RestartHarness(tmp_path, ordered=False, data_on_empty_dir=True, unhealthy_policy="AlwaysAllow")
     first, _ = await lose_quorum(harness, by=harness.world.crash)
     review = await harness.review(first.name, "emptydir-data")
-    assert not review.is_clear
+    assert not review.safety.is_clear
     assert list_closed_gates(review) == [GateName.SCHEDULABLE]
-    assert all(obstacle.command is None for obstacle in review.obstacles)
+    assert all(not blocker.command for blocker in review.safety.blockers)
 
 
 async def test_silent_member_passes_on_the_quorum_of_the_others(tmp_path):
     harness = RestartHarness(tmp_path, ordered=False)
     frozen, _ = harness.followers
     harness.world.freeze(frozen, math.inf)
-    assert (await harness.review(frozen.name)).is_clear
+    assert (await harness.review(frozen.name)).safety.is_clear
 
 
 async def test_silent_member_needs_acknowledgment_without_that_quorum(tmp_path):
@@ -202,22 +201,22 @@ async def test_silent_member_needs_acknowledgment_without_that_quorum(tmp_path):
 
 
 @pytest.mark.parametrize("permission", ["create pods", "update leases.coordination.k8s.io"])
-async def test_missing_permission_is_an_obstacle(tmp_path, permission):
+async def test_missing_permission_blocks(tmp_path, permission):
     harness = RestartHarness(tmp_path)
     harness.cluster.denied = frozenset({permission})
-    assert {obstacle.code for obstacle in (await harness.review("zk-1")).obstacles} == {ObstacleCode.FORBIDDEN}
+    assert {blocker.code for blocker in (await harness.review("zk-1")).safety.blockers} == {"permission"}
 
 
 async def test_restart_needs_no_permission_to_change_nodes(tmp_path):
     harness = RestartHarness(tmp_path)
     harness.cluster.denied = frozenset({"patch nodes"})
-    assert (await harness.review("zk-1")).is_clear
+    assert (await harness.review("zk-1")).safety.is_clear
 
 
 async def test_read_only_service_reviews_and_does_not_run(tmp_path):
     harness = RestartHarness(tmp_path, read_only=True)
     review = await harness.review("zk-1")
-    assert review.is_clear
+    assert review.safety.is_clear
     with pytest.raises(ReadOnlyError):
         await harness.run(review)
     assert harness.world.leases == {}

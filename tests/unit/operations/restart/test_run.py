@@ -8,7 +8,6 @@ import pytest
 from tests.unit.operations.restart.harness import RestartHarness
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.operations.restart.model import EvictionState, RestartRequest, RestartStatus
-from zktui.operations.summary import ObstacleCode
 
 
 async def test_follower_is_evicted_once_and_rejoins(tmp_path):
@@ -73,7 +72,7 @@ async def test_second_restart_is_refused_until_the_first_has_ended(tmp_path):
 
     other = harness.create_service("bob@desk/2")
     review = await harness.wait_for(other.review(harness.world.get_ensemble(), RestartRequest(second.name)))
-    assert [obstacle.code for obstacle in review.obstacles] == [ObstacleCode.MAINTENANCE]
+    assert [blocker.code for blocker in review.safety.blockers] == ["lease-held"]
     assert (await harness.wait_for(task)).status is RestartStatus.DONE
 
 
@@ -96,7 +95,7 @@ async def test_acknowledged_silence_does_not_cover_a_member_that_responds_again(
     harness.world.freeze(other, math.inf)
     await harness.let_pass(30)
     review = await harness.review(target.name, f"silent-member:default/{target.name}", "no-budget")
-    assert review.is_clear
+    assert review.safety.is_clear
 
     await harness.let_pass(100)
     assert harness.world.has_quorum()
@@ -257,7 +256,7 @@ async def test_no_eviction_takes_a_voter_that_the_quorum_needs(tmp_path, seed):
     await inject_faults()
     review = await harness.review(f"zk-{rng.randrange(replicas)}", "no-budget", timeout=60.0)
     await inject_faults()
-    if review.obstacles or review.unacknowledged:
+    if review.safety.blockers or review.safety.unacknowledged:
         return
     result = await harness.run(review)
     assert len(harness.evicted) == (result.eviction is EvictionState.EVICTED)

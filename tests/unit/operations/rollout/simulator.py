@@ -5,10 +5,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, cast
 
+from msgspec import convert
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_config, make_pod, make_statefulset
 from tests.unit.maintenance.sim.fakes import wait_until_idle
+from zktui.clients.kube.codec.pod import decode_template
+from zktui.clients.kube.codec.structs import PodTemplateSpec
 from zktui.core.interfaces import (
     DynamicClient,
     EvictionReceipt,
@@ -20,7 +23,7 @@ from zktui.core.interfaces import (
     Success,
 )
 from zktui.core.kube.api_resources import ApiResource
-from zktui.core.kube.objects import Lease, Node, Pod, PodKey, PodSpec, StatefulSet
+from zktui.core.kube.objects import Lease, Node, Pod, PodKey, PodSpec, PodTemplate, StatefulSet
 from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.types import (
     DataDirs,
@@ -273,6 +276,9 @@ class _FakeKubeClient:
 
     async def object_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
         return Success(name not in self.sim.missing, self.sim.time)
+
+    def decode_template(self, template: Unstructured) -> PodTemplate:
+        return decode_template(convert(template, PodTemplateSpec))
 
     async def get_service(self, namespace: str, name: str) -> Reply[Unstructured]:
         return Success({"spec": {"publishNotReadyAddresses": self.sim.publishes_unready_addresses}}, self.sim.time)
