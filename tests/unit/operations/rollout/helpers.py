@@ -9,13 +9,16 @@ from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.unstructured import Unstructured, get_text
+from zktui.operations.rollout.deploy import DeployPlan
 from zktui.operations.rollout.manifest import DeploySpec
-from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import RolloutResult
 from zktui.operations.rollout.rolling_update import RollingUpdate
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
-from zktui.operations.summary import ObstacleCode, ProgressEvent
+from zktui.operations.summary import ProgressEvent
+from zktui.safety.model.options import DEFAULT_OPTIONS, StopOptions
+from zktui.safety.model.review import Review
+from zktui.safety.model.ways import Way
 
 TEMPLATE_PATCH: dict[str, Any] = {"spec": {"template": {"metadata": {"annotations": {"a": "b"}}}}}
 DEPLOY_SPEC = DeploySpec("default", "zk", 3)
@@ -23,11 +26,31 @@ UNDO_PATCH: dict[str, Any] = {"spec": {"template": {"revision": OLD_REVISION}}}
 DATA_LOSS_CODE = "data-loss:default/zk-0"
 
 
+def acknowledge(*codes: str, **fields: Any) -> StopOptions:
+    """Return the options that accept these codes. `outage` stands for --accept-outage."""
+    return StopOptions(**fields).acknowledge(codes)
+
+
 async def run_rollout(
-    sim: RolloutSimulator, patch: dict[str, Any] | None = TEMPLATE_PATCH, **options: Any
+    sim: RolloutSimulator,
+    patch: dict[str, Any] | None = TEMPLATE_PATCH,
+    *,
+    options: StopOptions = DEFAULT_OPTIONS,
+    dwell: float | None = None,
+    rollback: bool = False,
+    **callbacks: Any,
 ) -> tuple[RolloutResult, list[ProgressEvent]]:
+    """Run a rolling update that was not reviewed, so that only its gates protect the members."""
     events: list[ProgressEvent] = []
-    update = RollingUpdate(sim.make_ensemble(), sim.make_clients(), events.append, timeout=60.0, **options)
+    update = RollingUpdate(
+        sim.make_ensemble(),
+        sim.make_clients(),
+        events.append,
+        timeout=60.0,
+        review=Review(replace(options, dwell=dwell)),
+        way=Way.ROLLBACK if rollback else Way.REVISION,
+        **callbacks,
+    )
     return await update.run(patch), events
 
 
@@ -35,8 +58,9 @@ def make_service(sim: RolloutSimulator, *, read_only: bool = False) -> RolloutSe
     return RolloutService(sim.make_clients(), read_only=read_only)
 
 
-def get_obstacle_codes(plan: Any) -> list[ObstacleCode]:
-    return [o.code for o in plan.obstacles]
+def get_problem_codes(plan: UpdatePlan | DeployPlan) -> list[str]:
+    """Return the codes of all that keeps the plan from starting, the blockers first."""
+    return [problem.code for problem in plan.review.problems]
 
 
 class FakeApplyClient:
@@ -77,18 +101,16 @@ def make_service_with_client(sim: RolloutSimulator, client: FakeApplyClient) -> 
     return RolloutService(replace(sim.make_clients(), objects=cast(Any, client)), read_only=False)
 
 
-async def plan_update(sim: RolloutSimulator, action: UpdateAction = UpdateAction.RESTART) -> UpdatePlan:
-    return await RolloutService(sim.make_clients(), read_only=False).plan_update(
-        sim.make_ensemble(), UpdateRequest(action)
-    )
+async def plan_update(
+    sim: RolloutSimulator, action: UpdateAction = UpdateAction.RESTART, options: StopOptions = DEFAULT_OPTIONS
+) -> UpdatePlan:
+    return await make_service(sim).plan_update(sim.make_ensemble(), UpdateRequest(action), options=options)
 
 
 async def run_restart(sim: RolloutSimulator, *acknowledged: str) -> RolloutResult:
-    """Run `rollout restart --yes --override zk`, with these codes acknowledged."""
-    plan = await plan_update(sim)
-    waivers = Waivers(acknowledged=frozenset(acknowledged))
-    service = RolloutService(sim.make_clients(), read_only=False)
-    return await service.execute_update(plan, plan.confirmation, lambda _: None, timeout=60.0, waivers=waivers)
+    """Run `rollout restart --yes`, with these codes acknowledged."""
+    plan = await plan_update(sim, options=acknowledge(*acknowledged))
+    return await make_service(sim).execute_update(plan, lambda _: None, timeout=60.0)
 
 
 def make_stuck_rollout(**fields: Any) -> RolloutSimulator:

@@ -8,7 +8,7 @@ from typing import Any, cast
 from msgspec import convert
 from msgspec.structs import replace
 
-from tests.unit.core.builders import make_config, make_pod, make_statefulset
+from tests.unit.core.builders import make_budget, make_config, make_pod, make_statefulset
 from tests.unit.maintenance.sim.fakes import wait_until_idle
 from zktui.clients.kube.codec.pod import decode_template
 from zktui.clients.kube.codec.structs import PodTemplateSpec
@@ -23,7 +23,7 @@ from zktui.core.interfaces import (
     Success,
 )
 from zktui.core.kube.api_resources import ApiResource
-from zktui.core.kube.objects import Lease, Node, Pod, PodKey, PodSpec, PodTemplate, StatefulSet
+from zktui.core.kube.objects import DisruptionBudget, Lease, Node, Pod, PodKey, PodSpec, PodTemplate, StatefulSet
 from zktui.core.kube.unstructured import Unstructured
 from zktui.core.zookeeper.types import (
     DataDirs,
@@ -31,6 +31,7 @@ from zktui.core.zookeeper.types import (
     EnsembleConfig,
     MemberDetail,
     MemberReport,
+    MemberSessions,
     MemberStorage,
     ServerMode,
     VoterView,
@@ -42,6 +43,12 @@ from zktui.operations.rollout.snapshot import RolloutClients
 OLD_REVISION, NEW_REVISION = "zk-old", "zk-new"
 REPLACE_DELAY, READY_DELAY = 2.0, 5.0
 """The seconds until a deleted pod is replaced, and from then until its replacement is serving."""
+
+
+def make_node(name: str, **changes: Any) -> Node:
+    labels = {"kubernetes.io/hostname": name}
+    node = Node(name, f"uid-{name}", ready=True, labels=labels, cpu=4000, memory=8 << 30, pod_limit=110)
+    return replace(node, **changes)
 
 
 @dataclass
@@ -103,7 +110,12 @@ class RolloutSimulator:
     controller_running: bool = True
     """Whether the controller replaces outdated pods."""
     min_ready_seconds: int = 0
-    nodes: tuple[Node, ...] = ()
+    nodes: dict[str, Node] = field(default_factory=dict)
+    """The nodes by name. `zk-N` runs on `node-N`, which is added unless it is given."""
+    max_unavailable: int | None = 1
+    """The limit of the members' PDB, or None if they have none."""
+    forbidden: set[str] = field(default_factory=set)
+    """The resources for which the user has no permission."""
     replicas: int = 3
     pod_management: str = "Parallel"
     fails_on: tuple[str, str] = ("", "")
@@ -122,6 +134,10 @@ class RolloutSimulator:
 
     def __post_init__(self) -> None:
         self.servers = {f"zk-{n}": FakeServer(f"uid-{n}", OLD_REVISION) for n in range(self.replicas)}
+        self.nodes = {f"node-{n}": make_node(f"node-{n}") for n in range(self.replicas)} | self.nodes
+
+    def change_node(self, name: str, **changes: Any) -> None:
+        self.nodes[name] = replace(self.nodes[name], **changes)
 
     # Clock and controller
 
@@ -198,6 +214,7 @@ class RolloutSimulator:
                 make_pod(
                     name,
                     server.uid,
+                    node=f"node-{parse_ordinal(name)}",
                     labels=labels,
                     ready=ready,
                     ready_since=ready_since,
@@ -206,6 +223,20 @@ class RolloutSimulator:
                 )
             )
         return tuple(pods)
+
+    def make_budgets(self) -> tuple[DisruptionBudget, ...]:
+        if self.max_unavailable is None:
+            return ()
+        healthy = sum(pod.ready for pod in self.make_pods())
+        desired = self.replicas - self.max_unavailable
+        budget = make_budget(
+            max_unavailable=str(self.max_unavailable),
+            disruptions_allowed=max(0, healthy - desired),
+            current_healthy=healthy,
+            desired_healthy=desired,
+            expected_pods=self.replicas,
+        )
+        return (budget,)
 
     def refuse_pod(self, pod: Unstructured) -> str:
         """Return why admission refuses the pod. A test replaces this."""
@@ -264,15 +295,33 @@ class _FakeKubeClient:
         return Success((self.sim.make_statefulset(),), self.sim.time)
 
     async def list_nodes(self) -> Reply[tuple[Node, ...]]:
-        return Success(self.sim.nodes, self.sim.time)
+        return self._answer("nodes", tuple(self.sim.nodes.values()))
+
+    async def get_node(self, name: str) -> Reply[Node]:
+        return self._answer("nodes", self.sim.nodes[name])
+
+    async def list_pods_on_node(self, node: str, *, allow_cached: bool = False) -> Reply[tuple[Pod, ...]]:
+        return Success(tuple(pod for pod in self.sim.make_pods() if pod.node == node), self.sim.time)
+
+    async def list_budgets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[DisruptionBudget, ...]]:
+        return self._answer("poddisruptionbudgets", self.sim.make_budgets())
+
+    def _answer[T](self, resource: str, value: T) -> Reply[T]:
+        if resource in self.sim.forbidden:
+            return Rejection(403, "Forbidden", f"{resource} is forbidden", self.sim.time)
+        return Success(value, self.sim.time)
 
     async def _list_nothing(self, namespace: str = "", *, allow_cached: bool = False) -> Reply[tuple[()]]:
         return Success((), self.sim.time)
 
-    list_budgets = list_claims = list_volumes = _list_nothing
+    list_claims = list_volumes = _list_nothing
 
-    async def check_access(self, *_: str, name: str = "") -> Reply[bool]:
-        return Success(True, self.sim.time)
+    async def check_access(self, verb: str, resource: str, *_: str, name: str = "") -> Reply[bool]:
+        return Success(resource not in self.sim.forbidden, self.sim.time)
+
+    async def get_revision_template(self, namespace: str, name: str) -> Reply[PodTemplate]:
+        statefulset = self.sim.make_statefulset()
+        return Success(PodTemplate(statefulset.template_labels, statefulset.template), self.sim.time)
 
     async def object_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
         return Success(name not in self.sim.missing, self.sim.time)
@@ -350,6 +399,9 @@ class _FakeMemberClient:
         return (
             MemberDetail(ephemerals=12, expired_sessions=self.sim.expired.get(pod.uid, 0)) if is_up else MemberDetail()
         )
+
+    async def read_sessions(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> MemberSessions:
+        return MemberSessions()
 
     async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
         return Rejection(403, "Forbidden", f"{command} is not enabled", 0.0)
