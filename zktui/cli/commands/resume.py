@@ -15,7 +15,6 @@ from zktui.cli.arguments import (
     parse_until,
 )
 from zktui.cli.commands.maintain import add_option
-from zktui.cli.commands.rollout import add_acknowledge_flag
 from zktui.util.errors import UsageError
 lazy from zktui.cli.bootstrap import run_with_session
 lazy from zktui.cli.handlers.resume import ResumeRequest, run_resume
@@ -60,7 +59,7 @@ def add_flags(parser: Parser) -> None:
     parser.add_argument(
         "--keep-node", action=argparse.BooleanOptionalAction, help="override the run's protection from autoscalers"
     )
-    add_acknowledge_flag(parser)
+    add_option(parser, OPTION_SPECS_BY_FIELD["acknowledged"])
 
     group = parser.add_argument_group("options that end a wait")
     group.add_argument("--spare", type=parse_non_negative_int, metavar="VOTERS", help="override the run's --spare")
