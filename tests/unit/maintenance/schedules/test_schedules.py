@@ -34,6 +34,7 @@ from zktui.maintenance.engine.nodes import cordon_owner
 from zktui.maintenance.engine.requests import commands
 from zktui.maintenance.state import node_annotations, run_state
 from zktui.safety.gates import evaluate, restart_checks
+from zktui.safety.gates.request import Verdict
 from zktui.safety.lease.run_header import RunStatus
 from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.safety.snapshot import cluster_snapshot
@@ -169,6 +170,9 @@ def test_schedules_cover_every_input_gate_status_and_reply(
 # -- mutation tests: the checker detects a broken rule -----------------------------------------------------------------
 
 
+OPEN_NO_ROLLOUT_GATE = Gate(GateName.NO_ROLLOUT, GateStatus.OK, "broken for this test", 0.0)
+
+
 def _make_open_gate_stub(name: GateName) -> Callable[..., Gate]:
     def gate(snapshot: ClusterSnapshot, *_: Any, **__: Any) -> Gate:
         return Gate(name, GateStatus.OK, "broken for this test", snapshot.at)
@@ -183,7 +187,7 @@ def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
         "election paths": [(restart_checks, "find_link_stop", make_stub(None))],
         "ready without quorum": [(node_steps, "missing_quorum_reason", make_stub(""))],
         "settled": [(evaluate, "evaluate_settled_gate", _make_open_gate_stub(GateName.SETTLED))],
-        "no-rollout": [(evaluate, "evaluate_no_rollout_gate", _make_open_gate_stub(GateName.NO_ROLLOUT))],
+        "no-rollout": [(evaluate, "iter_no_rollout_verdicts", make_stub([Verdict(None, OPEN_NO_ROLLOUT_GATE)]))],
         "stale evidence": [(module, "EVIDENCE_MAX_AGE", 1e9) for module in (cluster_snapshot, types)],
         "lease": [(lease_renewal, "announce_intent", make_stub(True))],
         "batch": [(lease_renewal, "announce_batch", make_stub(True))],

@@ -10,6 +10,7 @@ from zktui.core.interfaces import Success
 from zktui.operations.restart.model import RestartClients, RestartControls, RestartRequest
 from zktui.operations.restart.service import RestartService
 from zktui.safety.model.options import StopOptions
+from zktui.util.structs import replace
 
 
 class FakeObjects(FakeDynamicClient):
@@ -25,13 +26,14 @@ class RestartHarness:
         self.cluster = self._harness.cluster
         self.members = FakeQuorumBoundMemberClient(self.world, self.clock)
         self.objects = FakeObjects(FakeDrillCluster(self.world, self.clock))
+        self.clients = RestartClients(self.cluster, self.members, self.objects, self.clock, "ann@laptop/1")
         self.service = self.create_service("ann@laptop/1", read_only=read_only)
         self.events = []
         self.is_stopped = False
         self.is_asking = False
 
     def create_service(self, identity, *, read_only=False):
-        clients = RestartClients(self.cluster, self.members, self.objects, self.clock, identity)
+        clients = replace(self.clients, identity=identity)
         return RestartService(clients, self._harness.build_view, read_only=read_only)
 
     @property

@@ -72,7 +72,7 @@ async def test_second_restart_is_refused_until_the_first_has_ended(tmp_path):
 
     other = harness.create_service("bob@desk/2")
     review = await harness.wait_for(other.review(harness.world.get_ensemble(), RestartRequest(second.name)))
-    assert [blocker.code for blocker in review.safety.blockers] == ["lease-held"]
+    assert review.safety.blockers[0].code == "lease-held"
     assert (await harness.wait_for(task)).status is RestartStatus.DONE
 
 

@@ -31,10 +31,13 @@ from zktui.maintenance.engine.nodes import foreign_cordons
 from zktui.maintenance.model.run import NodeStep
 from zktui.safety.gates import data_loss, foreign_disruptions, rejoin, restart_checks, rollout_in_progress
 from zktui.safety.gates.rejoin import StablePeriod
+from zktui.safety.gates.return_in_place import iter_data_losses
 from zktui.safety.lease.run_header import RunStatus
 from zktui.safety.model.errors import UnacknowledgedFindingError
 from zktui.safety.model.finding import Finding, FindingLevel
-from zktui.safety.model.ways import Restart
+from zktui.safety.model.options import StopOptions
+from zktui.safety.model.review import Review
+from zktui.safety.model.ways import Restart, Way
 from zktui.safety.snapshot.member_queries import POLL_TIMEOUT
 from zktui.safety.snapshot.restart_facts import RestartFacts
 
@@ -241,7 +244,8 @@ LOSS = "stop data-loss:default/zk-0"
     replaces_pod=True,
 )
 def test_data_loss_findings_on_a_restart(case, replaces_pod, expected):
-    findings = restart_checks.check_restarts(case.snapshot, case.ensemble, case.pods[:1], replaces_pod=replaces_pod)
+    way = Way.REVISION if replaces_pod else Way.SIGNAL
+    findings = iter_data_losses(case.snapshot, case.ensemble, case.pods[0], way)
     assert [f"{finding.level} {finding.code}" for finding in findings] == expected
 
 
@@ -255,9 +259,10 @@ def test_acknowledged_stop_becomes_a_warning_that_still_needs_its_code(is_acknow
     )
     for finding in findings:
         assert finding.level is (FindingLevel.WARN if is_acknowledged else FindingLevel.STOP)
-        restart_checks.require_acknowledged([finding, Finding(FindingLevel.WARN, "", code="other")], [finding.code])
+        other = Finding(FindingLevel.WARN, "", code="other")
+        Review(StopOptions().acknowledge([finding.code]), (finding, other)).require_start()
         with pytest.raises(UnacknowledgedFindingError):
-            restart_checks.require_acknowledged([finding], ["other"])
+            Review(StopOptions().acknowledge(["other"]), (finding,)).require_start()
 
 
 @for_each(
@@ -347,16 +352,16 @@ def test_update_of_a_statefulset_concerns_only_its_own_pods():
 
 @for_each(
     {
-        "all members are up": row(UPDATE, has_override=False),
-        "a member is down": row(UPDATE.down("zk-0"), has_override=True),
+        "all members are up": row(UPDATE, flags=[]),
+        "a member is down": row(UPDATE.down("zk-0"), flags=["--acknowledge", "degraded"]),
     }
 )
-def test_command_that_resumes_a_paused_update_overrides_only_what_it_must(case, has_override):
+def test_command_that_resumes_a_paused_update_acknowledges_only_what_it_must(case, flags):
     case = with_second_statefulset(case.statefulset(partition=3))
     case = case.add(make_pod("zk-b-0", owner_uid="sts-b"))
     case = case.change(reports={**case.reports, "uid-zk-b-0": case.reports["uid-zk-2"]})
     finding = rollout_in_progress.check_update(case.snapshot, case.ensemble, case.ensemble.owner_groups[0])
-    assert ("--override" in finding.command.split()) is has_override
+    assert finding.command.split() == ["zktui", "rollout", "resume", "zk", *flags]
 
 
 def test_update_in_progress_is_not_paused():

@@ -38,13 +38,14 @@ from zktui.core.kube.objects import OwnerReference, PodSpec, Taint
 from zktui.core.zookeeper.types import MemberDetail, ServerMode, VoterView
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import PodStep
-from zktui.safety.gates.evaluate import evaluate_gates, evaluate_shared_gates
+from zktui.safety.gates.evaluate import evaluate_gates
 from zktui.safety.gates.foreign_disruptions import find_foreign_disruptions
 from zktui.safety.gates.quorum_rule import is_unavoidable_outage
 from zktui.safety.gates.request import MovedMember
 from zktui.safety.gates.schedulable import LandingInput
 from zktui.safety.model.finding import Action, ActionKind, RemedyKind
 from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.model.ways import Way
 from zktui.safety.snapshot.cluster_snapshot import Observation
 
 ANOTHER_HOLDER = "bob@desk/1 (run-2)"
@@ -85,10 +86,10 @@ def test_stale_pod_list_closes_each_open_gate(name):
     assert summarize(evaluate(name, THREE.read("pods", STALE))) == "waiting"
 
 
-def test_stale_pod_list_closes_the_shared_gates_and_leaves_a_blocked_one_blocked():
+def test_stale_pod_list_leaves_a_blocked_one_blocked():
     case = THREE.read("pods", STALE).lease_is(holder=ANOTHER_HOLDER)
-    gates = evaluate_shared_gates(case.snapshot, build_gate_request(case), case.get_pod("zk-0"), NOW)
-    assert [summarize(gate) for gate in gates] == ["waiting", "waiting", "blocked final"]
+    gates = evaluate_gates(case.snapshot, build_gate_request(case), NOW)
+    assert [summarize(gate) for gate in gates] == [*["waiting"] * 5, "blocked final"]
 
 
 @for_each(
@@ -186,7 +187,7 @@ ONE_SYNCED = with_synced_followers(THREE, 1)
         ),
         "evicting a single server is an outage": (SINGLE, "blocked override zk-0"),
         "single server with --accept-outage": (SINGLE.given(accept_outage=True), "ok"),
-        "command without options offers no override of an outage": row(SINGLE, has_options=False, expected="blocked"),
+        "signal to a single server is an outage": row(SINGLE, way=Way.SIGNAL, expected="blocked override zk-0"),
         "single server, voter list unread": (SINGLE.given(accept_outage=True).read("configs", UNREAD), "waiting"),
         "last of three is no single server": (THREE.remove("zk-1", "zk-2").given(accept_outage=True), "waiting"),
         "several pods without a voter list": (THREE.change(config=None).given(accept_outage=True), "waiting"),
@@ -227,7 +228,8 @@ ONE_SYNCED = with_synced_followers(THREE, 1)
         ),
         "full disk of a voter": (FULL_DISK, "blocked final"),
         "full disk, acknowledged": (FULL_DISK.given(acknowledged={"disk-space"}), "ok"),
-        "command without options leaves a full disk to its review": row(FULL_DISK, has_options=False, expected="ok"),
+        "full disk holds back a signal": row(FULL_DISK, way=Way.SIGNAL, expected="blocked final"),
+        "full disk does not hold back a rollback": row(FULL_DISK, way=Way.ROLLBACK, expected="ok"),
         "full disk of an observer": (make_case(3, 1).also_read(storage={"uid-zk-3": make_storage(1)}), "ok"),
         "read-only volume of a voter": (
             THREE.also_read(storage={"uid-zk-2": replace(make_storage(900), unwritable=("/data",))}),
@@ -245,10 +247,10 @@ ONE_SYNCED = with_synced_followers(THREE, 1)
         ),
     },
     pod="zk-0",
-    has_options=True,
+    way=Way.DRAIN,
 )
-def test_quorum_gate(case, pod, has_options, expected):
-    assert summarize(evaluate(GateName.QUORUM, case, pod=pod, has_options=has_options)) == expected
+def test_quorum_gate(case, pod, way, expected):
+    assert summarize(evaluate(GateName.QUORUM, case, pod=pod, way=way)) == expected
 
 
 def test_quorum_gate_is_as_old_as_its_oldest_reply():

@@ -27,10 +27,10 @@ from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.peer_paths import PathStatus
 from zktui.core.zookeeper.types import PeerAddress, ServerMode, VoterView
 from zktui.safety.gates import data_loss
-from zktui.safety.gates.evaluate import evaluate_shared_gates
+from zktui.safety.gates.evaluate import evaluate_gates
 from zktui.safety.gates.restart_checks import RESTART_CODES, check_restart_facts, find_restart_gate
-from zktui.safety.model.gate import GateStatus
-from zktui.safety.model.ways import Restart
+from zktui.safety.model.gate import GateName, GateStatus
+from zktui.safety.model.ways import Restart, Way
 from zktui.safety.snapshot.admission import Admission, AdmissionStatus
 from zktui.safety.snapshot.cluster_snapshot import Observation
 from zktui.safety.snapshot.paths import list_paths
@@ -223,12 +223,11 @@ def test_objects_that_the_restarted_member_needs_must_exist(case, restart, expec
     assert summarize(review(case, restart=restart)) == expected
 
 
-@for_each({"drain": row(restart=Restart.EVICTION, is_open=False), "rollout": row(restart=Restart.UPDATE, is_open=True)})
-def test_only_a_drain_needs_the_old_templates_objects_below_the_partition(restart, is_open):
+@for_each({"drain": row(way=Way.DRAIN, is_open=False), "rollout": row(way=Way.REVISION, is_open=True)})
+def test_only_a_drain_needs_the_old_templates_objects_below_the_partition(way, is_open):
     case = lacking(IN_PODS).statefulset(partition=1, update_revision="zk-new")
-    quorum, *_ = evaluate_shared_gates(
-        case.snapshot, replace(build_gate_request(case), restart=restart), case.pods[0], NOW
-    )
+    gates = evaluate_gates(case.snapshot, build_gate_request(case, way=way), NOW)
+    quorum = next(gate for gate in gates if gate.name is GateName.QUORUM)
     assert quorum.is_open is is_open
 
 

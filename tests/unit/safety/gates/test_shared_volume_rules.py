@@ -10,14 +10,17 @@ from tests.unit.maintenance.cases import (
     NOW,
     ONE,
     TIMESTAMP,
+    build_gate_request,
     plan_drain,
     seen,
     under_controller,
     with_claim,
 )
 from zktui.core.kube.objects import Container, HostPort, OwnerReference, Toleration, VolumeClaim
-from zktui.safety.gates.schedulable import LandingInput, evaluate_schedulable_gate
+from zktui.safety.gates.evaluate import evaluate_gates
 from zktui.safety.gates.shared_volume import check_shared_volume
+from zktui.safety.model.gate import GateName
+from zktui.safety.model.ways import Way
 
 CODE = "data-loss:default/zk-0"
 
@@ -68,13 +71,12 @@ OWN_SET = OwnerReference("StrimziPodSet", "zk", "sts-zk")
 )
 def test_two_servers_on_one_volume_need_the_data_loss_code(case, restart, drain):
     pod = case.pods[0]
-    for node, is_at_risk in (("", restart), ("node-1", drain)):
-        finding = check_shared_volume(case.snapshot, case.ensemble, pod, (), is_drain=bool(node))
+    for way, is_at_risk in ((Way.EVICTION, restart), (Way.DRAIN, drain)):
+        finding = check_shared_volume(case.snapshot, case.ensemble, pod, (), is_drain=way is Way.DRAIN)
         assert (finding and finding.code) == (CODE if is_at_risk else None)
 
-        gate = evaluate_schedulable_gate(
-            case.snapshot, case.ensemble, pod, node, None, NOW, options=case.options, landing=LandingInput()
-        )
+        gates = evaluate_gates(case.snapshot, build_gate_request(case, pod.name, way=way), NOW)
+        gate = next(gate for gate in gates if gate.name is GateName.SCHEDULABLE)
         assert ("Two servers" in gate.evidence and gate.final and not gate.is_open) is is_at_risk
 
 

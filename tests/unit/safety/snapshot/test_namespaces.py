@@ -13,6 +13,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.state.stored_ensemble import ensemble_from_json, list_namespaces, owner_groups_to_json
+from zktui.safety.model.ways import Way
 from zktui.safety.review.ensemble import check_ensemble
 from zktui.safety.snapshot.affected_ensembles import find_ensembles
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
@@ -96,5 +97,5 @@ def test_leader_in_unread_namespace_is_unknown_rather_than_lost() -> None:
         configs={key: Observation(NOW, part.config, "")},
         reports=make_reports(part, leader="two-0"),
     )
-    finding = next(check_ensemble(snapshot, part.ensemble, Options(), nodes=(), has_moves=True))
+    finding = next(check_ensemble(snapshot, part.ensemble, Way.DRAIN, part.pods, Options()))
     assert finding.code == "quorum-unknown" and "--all-namespaces" in finding.text

@@ -36,7 +36,7 @@ DAEMONSET = OwnerKey("apps", "DaemonSet", "agent")
 async def test_right_to_evict_is_needed_only_where_a_pod_is_evicted(case, namespaces):
     asked = []
 
-    async def check_access(verb, resource, namespace="", subresource=""):
+    async def check_access(verb, resource, namespace="", subresource="", name=""):
         if subresource == "eviction":
             asked.append(namespace)
         return Success(True, NOW)

@@ -15,6 +15,7 @@ from tests.unit.maintenance.cases import (
     TIMESTAMP,
     UNREAD,
     bind_to,
+    build_gate_request,
     make_other_pod,
     plan_drain,
     seen,
@@ -24,8 +25,9 @@ from zktui.core.kube.objects import PersistentVolume, PodSpec
 from zktui.maintenance.engine.drain.evict import evaluate_member_gates
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import NodeStep, PodStep
-from zktui.safety.gates.schedulable import LandingInput, evaluate_schedulable_gate
+from zktui.safety.gates.evaluate import evaluate_gates
 from zktui.safety.model.gate import GateName
+from zktui.safety.model.ways import Way
 from zktui.safety.snapshot.capacity import CapacitySearch, read_rivals
 from zktui.safety.snapshot.scheduling.rivals import MAX_GROUPS, find_lost_room
 from zktui.safety.snapshot.scheduling.scheduling_state import build_scheduling_state
@@ -51,10 +53,8 @@ def with_volume_on(case, node):
 
 
 def check_restart(case):
-    member = case.get_pod("zk-0")
-    return evaluate_schedulable_gate(
-        case.snapshot, case.ensemble, member, "", None, case.snapshot.at, options=case.options, landing=LandingInput()
-    )
+    gates = evaluate_gates(case.snapshot, build_gate_request(case, way=Way.EVICTION), case.snapshot.at)
+    return next(gate for gate in gates if gate.name is GateName.SCHEDULABLE)
 
 
 def check_drain(case):
