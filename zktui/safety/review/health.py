@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from zktui.core.diagnosis.voter_list import describe_removal, find_leftover_voters
 from zktui.core.discovery.remote_voters import allow_for_unseen_voters
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.ensemble_health import HealthFault, count_missing_pods, judge_health
+from zktui.core.zookeeper.ensemble_health import HealthFault, count_missing_pods, is_member_healthy, judge_health
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.standalone import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, Member
@@ -77,7 +77,8 @@ def check_health(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Finding | Non
 def _build_degraded_finding(snapshot: ClusterSnapshot, ensemble: Ensemble, quorum: QuorumStatus, name: str) -> Finding:
     code = HealthFault.DEGRADED.value
     members = snapshot.list_members(ensemble)
-    remedy = "bring all members up first"
+    down = [member.pod.name for member in members if not is_member_healthy(member)]
+    remedy = f"bring {summarize_names(down) if down else 'all members'} up first"
     if unknown := [member.pod.name for member in members if member.is_unknown]:
         text = f"The state of {summarize_names(unknown)} is unknown. {name} has {quorum.serving}/{quorum.voters} up"
         return Finding.to_block(code, text, "plan again when all members respond")
