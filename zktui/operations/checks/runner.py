@@ -18,6 +18,7 @@ from zktui.operations.checks.model import (
     changes_template,
     take_next_commands,
 )
+from zktui.operations.checks.resume_flags import list_resume_flags
 from zktui.operations.checks.rules.certificate import check_certificate
 from zktui.operations.checks.rules.configuration import check_configuration
 from zktui.operations.checks.rules.deploy import check_deployment
@@ -40,11 +41,6 @@ from zktui.util.text import to_sentence
 
 STEPWISE_FIX_ADVICE = " Each command restarts members. Wait for them to rejoin before you run the next."
 UNCHECKED_FIX_ADVICE = " The fix restarts members without quorum checks."
-JVM_DNS_TTL = 30
-"""The seconds for which a JVM caches an address by default.
-
-If a member wins an election sooner after its restart, a follower can try its old address until `initLimit` expires.
-"""
 RULES: tuple[CheckRule, ...] = (
     check_deployment,
     check_identity,
@@ -68,7 +64,7 @@ def run_checks(inventory: Inventory, chapters: Collection[Chapter] = ()) -> Chec
     """Evaluate the checks of these chapters, or of all chapters if none is given, in order. This does no I/O."""
     checks = _evaluate_rules(inventory)
     cost = _describe_restart_cost(inventory, checks)
-    resume_flags = _get_resume_flags(inventory, checks)
+    resume_flags = list_resume_flags(inventory, checks)
     if not can_advise_resuming(inventory.ensemble, inventory.members, inventory.config.value):
         cost = SPLIT_COST
         checks = [_drop_restart_advice(check) for check in checks]
@@ -100,15 +96,6 @@ def _evaluate_rules(inventory: Inventory) -> list[Check]:
         checks = [replace(check, evidence=(evidence,), unknown_advice="", inapplicable_reason="") for check in checks]
     checks = [_drop_unfounded_advice(check) for check in checks]
     return sorted(checks, key=lambda check: check.chapter)
-
-
-def _get_resume_flags(inventory: Inventory, checks: Iterable[Check]) -> tuple[str, ...]:
-    """Return the flags with which a rollout waits for the JVM's DNS cache after each restart, if it needs any."""
-    has_long_cache = any(check.code == "discovery.dns-cache" and check.result is CheckResult.WARN for check in checks)
-    period = inventory.ensemble.with_timing(inventory.config.value).stabilization_period
-    if has_long_cache and period < JVM_DNS_TTL:
-        return ("--dwell", f"{JVM_DNS_TTL}s")
-    return ()
 
 
 def _drop_unfounded_advice(check: Check) -> Check:

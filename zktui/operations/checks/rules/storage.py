@@ -52,6 +52,13 @@ def _find_storage(inventory: Inventory, pod: Pod, path: str) -> DataVolume:
     return find_storage(pod, path, inventory.ensemble.get_owner_group(pod).container, mount)
 
 
+def has_data_on_scratch_volume(inventory: Inventory, pod: Pod) -> bool:
+    """Return whether one of the member's data directories is on an emptyDir or a generic ephemeral volume."""
+    paths = inventory.get_inspection(pod.name).paths
+    volumes = (_find_storage(inventory, pod, path) for path in (paths.data_dir, paths.data_log_dir) if path)
+    return any(volume.kind in (VolumeKind.EMPTY_DIR, VolumeKind.EPHEMERAL) for volume in volumes)
+
+
 def _find_mount_error(inventory: Inventory, pod: Pod) -> str:
     """Return the reason why the exec that reads the data directory and its mounts got no reply, or "" if it did."""
     return inventory.get_inspection(pod.name).find_unanswered("data-folder")

@@ -1,0 +1,49 @@
+"""The flags of the `zktui rollout resume` that ends a guarded fix. None of them accepts data loss or an outage."""
+
+from collections.abc import Iterable
+
+from zktui.core.zookeeper.ensemble_health import HealthFault, judge_health
+from zktui.core.zookeeper.quorum import evaluate_quorum
+from zktui.operations.checks.inventory.model import Inventory
+from zktui.operations.checks.model import Check, CheckResult
+from zktui.operations.checks.rules.storage import has_data_on_scratch_volume
+from zktui.safety.model.finding import VOLATILE_DATA_CODE, format_acknowledgment
+
+JVM_DNS_TTL = 30
+"""The seconds for which a JVM caches an address by default.
+
+If a member wins an election sooner after its restart, a follower can try its old address until `initLimit` expires.
+"""
+
+
+def list_resume_flags(inventory: Inventory, checks: Iterable[Check]) -> tuple[str, ...]:
+    codes: list[str] = []
+    if _is_degraded(inventory):
+        codes.append(HealthFault.DEGRADED.value)
+    if _resyncs_after_restart(inventory):
+        codes.append(VOLATILE_DATA_CODE)
+    return (*_list_dwell_flags(inventory, checks), *format_acknowledgment(*codes))
+
+
+def _list_dwell_flags(inventory: Inventory, checks: Iterable[Check]) -> tuple[str, ...]:
+    """Return the flags with which a rollout waits for the JVM's DNS cache after each restart, if it needs any."""
+    has_long_cache = any(check.code == "discovery.dns-cache" and check.result is CheckResult.WARN for check in checks)
+    period = inventory.ensemble.with_timing(inventory.config.value).stabilization_period
+    if has_long_cache and period < JVM_DNS_TTL:
+        return ("--dwell", f"{JVM_DNS_TTL}s")
+    return ()
+
+
+def _is_degraded(inventory: Inventory) -> bool:
+    members = inventory.members
+    # At the time of the oldest reply, none of them is stale.
+    polled_at = min((member.report.at for member in members if member.report.has_serving_role), default=0.0)
+    quorum = evaluate_quorum(members, inventory.config.value, polled_at)
+    return judge_health(inventory.ensemble, members, quorum) is HealthFault.DEGRADED
+
+
+def _resyncs_after_restart(inventory: Inventory) -> bool:
+    """Return whether a member's data goes with its pod, and another voter has a copy."""
+    config = inventory.config.value
+    has_copy = config is not None and len(config.voters) > 1
+    return has_copy and any(has_data_on_scratch_volume(inventory, pod) for pod in inventory.pods)
