@@ -21,6 +21,7 @@ from zktui.core.zookeeper.write_check import SyncedZnode, WriteCheckResult
 from zktui.operations.drills.model import DrillClients
 from zktui.operations.drills.service import DrillService
 from zktui.safety.journal.event import JournalEvent
+from zktui.safety.model.options import StopOptions
 
 PS_OUTPUT = (
     "UID          PID    PPID  C STIME TTY          TIME CMD\n"
@@ -38,13 +39,12 @@ class FakeDrillCluster(FakeKubeClient):
     """A fake cluster whose StatefulSet can be deleted. `statefulset_uid` is "" while there is no StatefulSet."""
 
     statefulset_uid: str = ORIGINAL_UID
-    pod_claims: tuple[str, ...] = ("datadir",)
     renewing_holder: str = ""
     """The holder that renews the Lease before each read of it."""
 
     def _with_owner(self, pod: Pod) -> Pod:
         owner = OwnerReference("StatefulSet", "zk", self.statefulset_uid) if self.statefulset_uid else None
-        return replace(pod, owner=owner, spec=replace(pod.spec, claims=self.pod_claims))
+        return replace(pod, owner=owner)
 
     async def list_pods(
         self, namespace: str, selector: str = "", *, allow_cached: bool = False
@@ -239,10 +239,10 @@ class FakeWriteChecker:
 
 
 class DrillHarness:
-    """A simulated three-member ensemble with one leader, its fake clients and a `DrillService`."""
+    """A simulated ensemble with one leader, its fake clients and a `DrillService`."""
 
-    def __init__(self, state_dir: Path, *, read_only: bool = False, seed: int = 1) -> None:
-        self.world = SimWorld(random.Random(seed), ordered=False)
+    def __init__(self, state_dir: Path, *, read_only: bool = False, seed: int = 1, replicas: int = 3) -> None:
+        self.world = SimWorld(random.Random(seed), ordered=False, local_volumes=True, replicas=replicas)
         self.state_dir = state_dir
         self.clock = VirtualClock(self.world)
         self.cluster = FakeDrillCluster(self.world, self.clock)
@@ -250,9 +250,11 @@ class DrillHarness:
         self.objects = FakeDynamicClient(self.cluster)
         self.executor = FakeExecutor(self.objects)
         self.write_checker = FakeWriteChecker(self.clock)
-        clients = DrillClients(self.cluster, self.members, self.objects, self.executor, self.write_checker, self.clock)
+        self.clients = DrillClients(
+            self.cluster, self.members, self.objects, self.executor, self.write_checker, self.clock
+        )
         self.drills = DrillService(
-            clients, state_dir=state_dir, holder="ann@laptop/1", context=CLUSTER_CONTEXT, read_only=read_only
+            self.clients, state_dir=state_dir, holder="ann@laptop/1", context=CLUSTER_CONTEXT, read_only=read_only
         )
         self.events: list[JournalEvent] = []
 
@@ -276,8 +278,6 @@ class DrillHarness:
 
 
 async def run_process_drill(harness: DrillHarness, member: str, *acknowledged: str) -> Any:
-    review = await harness.wait_for(harness.drills.review_process(harness.world.get_ensemble(), member))
-    drill = harness.drills.run_process_drill(
-        review, member, harness.events.append, acknowledged=frozenset(acknowledged)
-    )
-    return await harness.wait_for(drill)
+    options = StopOptions().acknowledge(acknowledged)
+    review = await harness.wait_for(harness.drills.review_process(harness.world.get_ensemble(), member, options))
+    return await harness.wait_for(harness.drills.run_process_drill(review, member, harness.events.append))

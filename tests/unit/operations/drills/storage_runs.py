@@ -7,18 +7,17 @@ from typing import Any
 from tests.unit.operations.drills.fakes import DrillHarness
 from zktui.core.interfaces import Rejection
 from zktui.operations.drills.storage_recovery import DrillRecovery
+from zktui.safety.model.options import StopOptions
 
 
-async def review_drill(harness: DrillHarness, **options: bool) -> Any:
-    return await harness.wait_for(harness.drills.review_storage(harness.world.get_ensemble(), **options))
+async def review_drill(harness: DrillHarness, *acknowledged: str, orphan: bool = True) -> Any:
+    options = StopOptions().acknowledge(acknowledged)
+    return await harness.wait_for(harness.drills.review_storage(harness.world.get_ensemble(), options, orphan=orphan))
 
 
-async def run_drill(harness: DrillHarness, **options: bool) -> Any:
-    review = await review_drill(harness, **options)
-    accept_outage = options.get("accept_outage", False)
-    return await harness.wait_for(
-        harness.drills.run_storage_drill(review, "zk", harness.events.append, accept_outage=accept_outage)
-    )
+async def run_drill(harness: DrillHarness, *acknowledged: str, orphan: bool = True) -> Any:
+    review = await review_drill(harness, *acknowledged, orphan=orphan)
+    return await harness.wait_for(harness.drills.run_storage_drill(review, "zk", harness.events.append))
 
 
 async def interrupt_drill(harness: DrillHarness, stage: str) -> DrillRecovery:

@@ -10,19 +10,23 @@ from unittest import mock
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.sim.cluster import SimWorld
 from tests.unit.operations.drills.fakes import PS_OUTPUT, DrillHarness, run_process_drill
 from zktui.core.discovery.merge_groups import combine_ensembles
 from zktui.core.interfaces import ExecResult, Rejection, Success
 from zktui.core.kube.objects import Lease, OwnerReference, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
-from zktui.operations.drills.documents import build_process_result
-from zktui.operations.drills.model import ProcessReview
+from zktui.operations.drills.documents import build_process_preview, build_process_result
 from zktui.operations.drills.restart_watch import POLL_INTERVAL
 from zktui.safety.journal.event import JournalKind
 from zktui.safety.journal.file import FileJournal, JournalError
 from zktui.safety.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.safety.model.object_names import LEASE_NAME, RUN_ANNOTATION
+from zktui.safety.model.review import Review
+from zktui.safety.model.ways import Way
+from zktui.safety.review.request import StopRequest
+from zktui.safety.review.reviewer import StopReviewer
 from zktui.safety.snapshot.member_queries import POLL_TIMEOUT
 
 
@@ -33,6 +37,17 @@ def describe_restart(harness: DrillHarness) -> str:
 
 async def review_drill(harness: DrillHarness, member: str) -> Any:
     return await harness.wait_for(harness.drills.review_process(harness.world.get_ensemble(), member))
+
+
+def cordon_all_nodes(world: SimWorld) -> None:
+    for name in world.nodes:
+        world.kubectl_cordon(name)
+
+
+def close_budget(world: SimWorld) -> None:
+    budget = world.get_budget()
+    closed = replace(budget, disruptions_allowed=0, desired_healthy=budget.expected_pods)
+    world.get_budget = lambda: closed
 
 
 async def test_killed_follower_restarts_and_rejoins(tmp_path: Path) -> None:
@@ -86,7 +101,7 @@ async def test_no_rollout_gate_passes_for_ensemble_with_several_controllers(tmp_
     """The ensemble's name comes from the user or a chart, so it must not be taken for a deleted StatefulSet."""
     harness = DrillHarness(tmp_path)
     review = await harness.wait_for(harness.drills.review_process(make_mixed_ensemble(harness), harness.follower))
-    gate = next(gate for gate in review.gates if gate.name is GateName.NO_ROLLOUT)
+    gate = next(gate for gate in review.safety.gates if gate.name is GateName.NO_ROLLOUT)
     assert (gate.status, review.process is not None) == (GateStatus.OK, True), gate.evidence
 
 
@@ -149,14 +164,14 @@ async def test_member_needed_for_quorum_is_not_killed(tmp_path: Path) -> None:
     harness.world.crash(crashed, math.inf)
     harness.world.advance(harness.clock.now())
     review = await review_drill(harness, harness.leader)
-    quorum = next(g for g in review.gates if g.name is GateName.QUORUM)
+    quorum = next(g for g in review.safety.gates if g.name is GateName.QUORUM)
     assert quorum.status is not GateStatus.OK
     with pytest.raises(RunStartError):
         await harness.wait_for(harness.drills.run_process_drill(review, harness.leader, harness.events.append))
     assert not [c for c in harness.executor.commands if "kill" in c]
     # Killing a member that is not serving cannot break quorum, whatever the state of the others.
     crashed_review = await review_drill(harness, crashed.name)
-    assert next(g for g in crashed_review.gates if g.name is GateName.QUORUM).status is GateStatus.OK
+    assert next(g for g in crashed_review.safety.gates if g.name is GateName.QUORUM).status is GateStatus.OK
 
 
 async def test_gates_are_rechecked_right_before_kill(tmp_path: Path) -> None:
@@ -164,8 +179,7 @@ async def test_gates_are_rechecked_right_before_kill(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     member = harness.leader
     review = await review_drill(harness, member)
-    assert review.can_start
-    assert not review.waiting_gates
+    assert review.safety.is_clear
     other = next(p for p in harness.world.list_members() if p.name != member)
     harness.world.crash(other, math.inf)
     harness.world.advance(harness.clock.now())
@@ -181,11 +195,13 @@ async def test_drill_waits_for_rejoining_member(tmp_path: Path) -> None:
     member = harness.leader
     review = await review_drill(harness, member)
     other = next(p for p in harness.world.list_members() if p.name != member)
-    harness.world.crash(other, 20.0)
+    harness.world.crash(other, 3.0)
     harness.world.advance(harness.clock.now())
+    serving_at_kill: list[bool] = []
+    harness.executor.on_kill = lambda: serving_at_kill.append(harness.world.get_report(other).has_serving_role)
     outcome = await harness.wait_for(harness.drills.run_process_drill(review, member, harness.events.append))
     assert outcome.succeeded
-    assert harness.event_kinds.index("wait") < harness.event_kinds.index("kill")
+    assert serving_at_kill == [True]
 
 
 @pytest.mark.parametrize(
@@ -196,8 +212,7 @@ async def test_drill_requires_exactly_one_server_process(tmp_path: Path, ps_outp
     harness = DrillHarness(tmp_path)
     harness.executor.ps_output = ps_output
     review = await review_drill(harness, harness.follower)
-    assert not review.can_start
-    assert reason in review.blockers[0]
+    assert reason in review.safety.blockers[0].text
     with pytest.raises(RunStartError, match=reason):
         await harness.wait_for(harness.drills.run_process_drill(review, review.confirmation, harness.events.append))
 
@@ -236,8 +251,8 @@ async def test_lease_held_by_another_user_blocks_drill(tmp_path: Path) -> None:
     )
     harness.world.leases["default"] = lease
     review = await review_drill(harness, harness.follower)
-    assert [g.name for g in review.blocked_gates] == [GateName.ALONE]
-    assert "bob@desk/7" in review.blocked_gates[0].evidence
+    (blocker,) = review.safety.blockers
+    assert blocker.code == "lease-held" and "bob@desk/7" in blocker.text
     # The drill is also rejected if the Lease is acquired after the review.
     harness.world.leases.clear()
     review = await review_drill(harness, harness.follower)
@@ -271,7 +286,7 @@ async def test_stale_lease_with_future_renew_time_does_not_block_review(tmp_path
         "default", LEASE_NAME, "l", "v1", "bob@desk/7 (rollout 20260101-1)", 40, 0.0, harness.world.timestamp + 900
     )
     harness.world.leases["default"] = stale_lease
-    assert (await review_drill(harness, harness.follower)).can_start
+    assert (await review_drill(harness, harness.follower)).safety.is_clear
     assert harness.clock.now() > 40
 
 
@@ -305,13 +320,30 @@ async def test_drill_rejects_wrong_confirmation_and_read_only_mode(tmp_path: Pat
 
 async def test_unknown_member_blocks_drill(tmp_path: Path) -> None:
     review = await review_drill(DrillHarness(tmp_path), "zk-9")
-    assert (review.can_start, review.pod) == (False, None) and "zk-9" in review.blockers[0]
+    assert review.pod is None
+    assert "zk-9" in review.safety.blockers[0].text
 
 
-@pytest.mark.parametrize("status", GateStatus)
-def test_drill_can_start_unless_a_gate_is_blocked(status):
-    review = ProcessReview(None, "zk-0", None, False, (Gate(GateName.QUORUM, status, "", 0.0),), None)
-    assert review.can_start is (status is not GateStatus.BLOCKED)
+async def test_drill_can_start_while_a_gate_only_waits(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    review = await review_drill(harness, harness.follower)
+    waiting = Gate(GateName.SETTLED, GateStatus.WAITING, "zk-0 is not in sync", 0.0)
+    assert build_process_preview(replace(review, safety=Review(waiting_gates=(waiting,)))).can_start
+
+
+@pytest.mark.parametrize(
+    ("change", "code"), [(cordon_all_nodes, "no-return:default/zk-0"), (close_budget, "budget-closed")]
+)
+async def test_what_only_concerns_a_new_pod_does_not_hold_back_the_drill(tmp_path, change, code) -> None:
+    harness = DrillHarness(tmp_path)
+    change(harness.world)
+
+    reviewer = StopReviewer(harness.clients, harness.world.get_ensemble(), read_only=False)
+    await harness.wait_for(reviewer.read())
+    eviction = await harness.wait_for(reviewer.review(StopRequest(Way.EVICTION), [reviewer.monitor.find_pod("zk-0")]))
+    assert code in [problem.code for problem in eviction.problems]
+
+    assert (await run_process_drill(harness, "zk-0")).succeeded
 
 
 async def test_full_disk_after_the_kill_does_not_end_the_watch(tmp_path, monkeypatch):

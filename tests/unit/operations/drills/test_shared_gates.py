@@ -10,11 +10,11 @@ from msgspec.structs import replace
 
 from tests.unit.core.builders import make_storage
 from tests.unit.operations.drills.fakes import DrillHarness, run_process_drill
+from tests.unit.operations.drills.storage_runs import run_drill
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import DataDirs, Ensemble, MemberReport, ServerMode
-from zktui.safety.model.errors import RunStartError, UnacknowledgedFindingError
+from zktui.safety.model.errors import PlanBlockedError, RunStartError, UnacknowledgedFindingError
 from zktui.safety.model.finding import Finding, FindingLevel
-from zktui.safety.model.gate import GateName
 from zktui.safety.snapshot import restart_facts
 
 
@@ -30,13 +30,7 @@ def simulate_standalone(harness: DrillHarness, name: str, condition: Callable[[P
 
 
 async def run_storage_drill(harness: DrillHarness, *acknowledged: str) -> Any:
-    review = await harness.wait_for(
-        harness.drills.review_storage(harness.world.get_ensemble(), orphan=False, accept_outage=True)
-    )
-    drill = harness.drills.run_storage_drill(
-        review, "zk", harness.events.append, accept_outage=True, acknowledged=frozenset(acknowledged)
-    )
-    return await harness.wait_for(drill)
+    return await run_drill(harness, "outage", *acknowledged, orphan=False)
 
 
 def was_killed(harness: DrillHarness) -> bool:
@@ -66,17 +60,18 @@ async def test_standalone_member_blocks_quorum_gate_of_others(tmp_path: Path) ->
     harness = DrillHarness(tmp_path)
     simulate_standalone(harness, harness.follower)
     review = await harness.wait_for(harness.drills.review_process(harness.world.get_ensemble(), harness.leader))
-    assert [gate.name for gate in review.blocked_gates] == [GateName.QUORUM]
+    assert [blocker.code for blocker in review.safety.blockers] == ["too-few-voters"]
 
 
-async def test_accept_outage_does_not_accept_loss_of_standalone_data(tmp_path: Path) -> None:
+async def test_standalone_member_blocks_storage_drill_even_if_its_loss_is_accepted(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     member, original = harness.follower, {pod.uid for pod in harness.world.list_members()}
     simulate_standalone(harness, member, lambda pod: pod.uid in original)
-    with pytest.raises(UnacknowledgedFindingError, match="standalone"):
+    with pytest.raises(PlanBlockedError, match="standalone"):
         await run_storage_drill(harness)
+    with pytest.raises(PlanBlockedError, match="degraded"):
+        await run_storage_drill(harness, f"data-loss:default/{member}")
     assert harness.objects.changes == []
-    assert (await run_storage_drill(harness, f"data-loss:default/{member}")).succeeded
 
 
 async def test_storage_drill_is_rejected_during_foreign_disruption(tmp_path: Path) -> None:

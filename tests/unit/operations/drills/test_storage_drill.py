@@ -22,7 +22,7 @@ from zktui.operations.drills.storage_recovery import (
     list_unfinished_drills,
     to_manifest,
 )
-from zktui.safety.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
+from zktui.safety.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError, UnacknowledgedFindingError
 from zktui.safety.model.object_names import LEASE_NAME
 
 
@@ -65,8 +65,10 @@ async def test_cascading_drill_needs_accept_outage_and_replaces_pods(tmp_path: P
     harness = DrillHarness(tmp_path)
     pods = {p.uid for p in harness.world.list_members()}
     review = await review_drill(harness, orphan=False)
-    assert ["--accept-outage" in reason for reason in review.blockers] == [True]
-    outcome = await run_drill(harness, orphan=False, accept_outage=True)
+    assert [problem.code for problem in review.safety.problems] == ["outage"]
+    with pytest.raises(UnacknowledgedFindingError):
+        await run_drill(harness, orphan=False)
+    outcome = await run_drill(harness, "outage", orphan=False)
     assert outcome.succeeded
     assert harness.objects.changes == ["delete", "create"]
     assert not {p.uid for p in harness.world.list_members()} & pods
@@ -143,8 +145,7 @@ async def test_unsafe_statefulset_blocks_drill(tmp_path: Path, spec: Any, metada
     harness.objects.spec |= spec
     harness.objects.metadata |= metadata
     review = await review_drill(harness)
-    assert not review.can_start
-    assert reason in review.blockers[0]
+    assert reason in review.safety.blockers[0].text
     with pytest.raises(RunStartError):
         await harness.wait_for(harness.drills.run_storage_drill(review, "zk", harness.events.append))
     assert harness.objects.changes == []
@@ -155,10 +156,11 @@ async def test_degraded_ensemble_blocks_drill(tmp_path: Path) -> None:
     review = await review_drill(harness)
     harness.world.crash(harness.world.list_members()[1], math.inf)
     harness.world.advance(harness.clock.now())
-    assert any("Ready: zk-1" in reason for reason in (await review_drill(harness)).blockers)
+    assert [blocker.code for blocker in (await review_drill(harness, "degraded")).safety.blockers] == ["degraded"]
     # The member went down after the first review.
-    with pytest.raises(RunStartError, match="zk-1"):
+    with pytest.raises(RunStartError, match="degraded") as refusal:
         await harness.wait_for(harness.drills.run_storage_drill(review, "zk", harness.events.append))
+    assert "zk-1" in refusal.value.hint
     assert harness.objects.changes == []
     assert harness.drills.list_unfinished() == ()
     assert harness.world.leases["default"].holder == ""
@@ -166,10 +168,11 @@ async def test_degraded_ensemble_blocks_drill(tmp_path: Path) -> None:
 
 async def test_data_without_pvc_blocks_cascading_drill(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
-    harness.cluster.pod_claims = ()
-    review = await review_drill(harness, orphan=False, accept_outage=True)
-    assert ["zk-0, zk-1, zk-2" in reason and "PVC" in reason for reason in review.blockers] == [True]
-    assert (await review_drill(harness)).can_start
+    harness.world.local_volumes = False
+    review = await review_drill(harness, "outage", orphan=False)
+    (blocker,) = review.safety.blockers
+    assert "zk-0, zk-1, zk-2" in blocker.text and "PVC" in blocker.text
+    assert (await review_drill(harness)).safety.is_clear
 
 
 async def test_lease_held_by_another_user_blocks_drill(tmp_path: Path) -> None:
@@ -178,15 +181,15 @@ async def test_lease_held_by_another_user_blocks_drill(tmp_path: Path) -> None:
     harness.world.leases["default"] = Lease(
         "default", LEASE_NAME, "l", "v", harness.cluster.renewing_holder, 40, 0.0, 0.0
     )
-    assert "bob@desk/7" in (await review_drill(harness)).blockers[0]
+    assert "bob@desk/7" in (await review_drill(harness)).safety.blockers[0].text
 
 
 async def test_partitioned_update_blocks_drill(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     harness.world.update_revision = "zk-2"
     harness.world.partition = 3
-    (reason,) = (await review_drill(harness)).blockers
-    assert "partition 3" in reason
+    (blocker,) = (await review_drill(harness)).safety.blockers
+    assert "partition 3" in blocker.text
 
 
 async def test_nothing_is_deleted_when_marker_write_fails(tmp_path: Path) -> None:
