@@ -9,7 +9,7 @@ from tests.real_names import ENSEMBLE, GKE
 from tests.snapshots.dialogs import read_dialog
 from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.ui.helpers import get_app, read_screen, wait_for_paint, wait_until
-from tests.ui.operations.driver import FakeOperation
+from tests.ui.operations.driver import FakeOperation, make_risk
 from tests.unit.core.builders import make_statefulset
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.cli.handlers.document import format_document
@@ -25,16 +25,17 @@ from zktui.operations.rollout.deploy_documents import build_deploy_preview, buil
 from zktui.operations.rollout.diff import Difference
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.member_order import describe_order
-from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import AbortCause, RolloutResult, RolloutStatus
 from zktui.operations.rollout.revisions import Revision
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.takeover import ChangeOutcome, Takeover
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
-from zktui.operations.summary import Obstacle, ObstacleCode, ProgressEvent
+from zktui.operations.summary import CONFLICT_CODE, ProgressEvent
 from zktui.safety.model.finding import Finding, FindingLevel
 from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.model.options import StopOptions
+from zktui.safety.model.review import NO_REVIEW, Review
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.operation_screen import OperationScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
@@ -55,16 +56,21 @@ async def read_state(**fields):
 
 def test_process_drill(snapshot):
     quorum = Gate(GateName.QUORUM, GateStatus.OK, "2/3 up without zk-1 (quorum needs 2)", 0.0)
-    review = ProcessReview(ZK, "zk-1", None, False, (quorum,), Process("zookeeper", 7, 1, "java QuorumPeerMain"))
-    closed = replace(quorum, evidence="zk-2 is unreachable", remedy="Bring zk-2 back")
+    process = Process("zookeeper", 7, 1, "java QuorumPeerMain")
+    review = ProcessReview(ZK, "zk-1", None, False, process, Review(gates=(quorum,)))
+    waiting = replace(quorum, status=GateStatus.WAITING, evidence="zk-2 is unreachable", remedy="Bring zk-2 back")
+    blockers = (
+        Finding.to_block("drill", "Cannot list the processes in zk-1: ps \x1b[31m"),
+        Finding.to_block("too-few-voters", waiting.evidence, waiting.remedy),
+    )
     outcome = ProcessOutcome("zk-1", True, Path("/drills/1.jsonl"), 0.2, 0.9, 1.4, 4.0, 5.3, "zk-2", 0.7)
     assert snapshot == format_all(
         follower=drills.build_process_preview(review),
         leader=drills.build_process_preview(replace(review, is_leader=True)),
-        waiting=drills.build_process_preview(replace(review, gates=(replace(closed, status=GateStatus.WAITING),))),
-        blocked=drills.build_process_preview(
-            replace(review, gates=(replace(closed, status=GateStatus.BLOCKED),), blockers=("ps \x1b[31m",))
+        waiting=drills.build_process_preview(
+            replace(review, safety=Review(gates=(waiting,), waiting_gates=(waiting,)))
         ),
+        blocked=drills.build_process_preview(replace(review, safety=Review(findings=blockers))),
         passed=drills.build_process_result(outcome),
         failed=drills.build_process_result(
             replace(outcome, ready=None, rejoined=None, leader="", error="zk-1 did not rejoin within 5m00s")
@@ -73,7 +79,7 @@ def test_process_drill(snapshot):
 
 
 def test_storage_drill(snapshot):
-    review = StorageReview(ZK, True, {}, remarks=("The new StatefulSet adopts the running pods (3)",))
+    review = StorageReview(ZK, True, {}, NO_REVIEW, remarks=("The new StatefulSet adopts the running pods (3)",))
     outcome = StorageOutcome("zk", Path("/drills/1"), 0.5, 0.9, 4.0, ("zk-0", "zk-1", "zk-2"))
     recovery = DrillRecovery(
         Path("/drills/1"), "default", "zk", "u", "/d", "", "zookeeper", "", ("kubectl",), False, {}
@@ -119,24 +125,31 @@ async def test_rollout_previews(snapshot):
 
     findings = (
         Finding(FindingLevel.WARN, "A certificate expires soon"),
-        Finding(FindingLevel.STOP, "zk-0 would lose its data", code="data-loss", needs_acknowledgment=True),
+        make_risk("degraded", "default/zk is degraded: zk-0 is not Ready"),
+        make_risk("data-loss:default/zk-0", "zk-0 would lose its data"),
     )
-    obstacles = (Obstacle(ObstacleCode.MEMBERS, "zk-0 is not Ready"),)
+    review = Review(findings=findings)
     assert snapshot == format_all(
         **{action.value: await preview(action) for action in UpdateAction},
-        override=await preview(UpdateAction.RESTART, findings=findings, obstacles=obstacles, snapshot=None),
+        unacknowledged=await preview(UpdateAction.RESTART, review=review, snapshot=None),
+        acknowledged=await preview(UpdateAction.RESTART, review=review.acknowledge_all(), snapshot=None),
     )
 
 
 def test_rollout_results(snapshot):
     done = RolloutResult(RolloutStatus.DONE, "Updated 3 members.", 46.4, ("zk-2", "zk-1", "zk-0"), (), 2, 2)
     blocked = RolloutResult(RolloutStatus.BLOCKED, "zk-1 did not rejoin", 61.0, ("zk-2",), ("zk-0",), 1, 1)
-    down = Obstacle(ObstacleCode.MEMBERS, "zk-1 is not Ready")
+    down = make_risk("degraded", "default/zk is degraded: zk-1 is not Ready")
     results = {
         "done": done,
         "blocked": replace(blocked, cause=AbortCause.NOT_REJOINED, min_serving_uncertain=True),
         "leader_restarted": replace(done, min_serving=0),
-        "member_down": replace(blocked, cause=AbortCause.NOT_REJOINED, waivers=Waivers(overridden=(down,))),
+        "member_down": replace(
+            blocked,
+            cause=AbortCause.NOT_REJOINED,
+            resume_options=StopOptions().acknowledge([down.code]),
+            resume_stops=(down,),
+        ),
         "taken_over": replace(
             done,
             status=RolloutStatus.STOPPED,
@@ -160,7 +173,7 @@ async def test_deploy(snapshot):
     sts = ApplyResult("statefulset.apps/zk", {}, ApplyStatus.CONFIGURED, (IMAGE_CHANGE,), replaces_members=True)
     plan = DeployPlan(DeploySpec("default"), results=(service, replace(config, status=ApplyStatus.UNCHANGED), sts))
     conflict = replace(service, status=ApplyStatus.CONFLICT)
-    obstacle = Obstacle(ObstacleCode.CONFLICT, f"{conflict.title}: {FieldConflict('kubectl', '.spec.a').message}")
+    blocker = Finding.to_block(CONFLICT_CODE, f"{conflict.title}: {FieldConflict('kubectl', '.spec.a').message}")
     state, applied = await read_state(), (service, config, sts)
 
     def end_with(status):
@@ -169,7 +182,7 @@ async def test_deploy(snapshot):
     assert snapshot == format_all(
         preview=build_deploy_preview(plan),
         diff=build_deploy_preview(plan, diff_only=True),
-        conflict=build_deploy_preview(replace(plan, results=(conflict,), obstacles=(obstacle,))),
+        conflict=build_deploy_preview(replace(plan, results=(conflict,), review=Review(findings=(blocker,)))),
         done=build_deploy_result(plan, DeployResult(applied, snapshot=state)),
         timed_out=build_deploy_result(
             plan, DeployResult(plan.results, snapshot=replace(state, members=()), unready_reasons=("zk-0: Pending",))
@@ -238,8 +251,8 @@ async def test_restart_on_screen(app, snapshot, monkeypatch):
 
 async def test_confirmation_with_many_problems_on_screen(app, snapshot):
     state = await read_real_state()
-    obstacles = tuple(Obstacle(ObstacleCode.DISRUPTED, f"Node {node} is being drained") for node in GKE.nodes)
-    plan = UpdatePlan(state.ensemble, UpdateRequest(UpdateAction.RESTART), obstacles=obstacles)
+    risks = tuple(make_risk("foreign-disruption", f"Node {node} is being drained") for node in GKE.nodes)
+    plan = UpdatePlan(state.ensemble, UpdateRequest(UpdateAction.RESTART), review=Review(findings=risks))
     async with app.run_test(size=(80, 23)) as pilot:
         await show(pilot, f"Restart all members of {ENSEMBLE}", rollouts.build_update_preview(plan))
         await pilot.press("s")

@@ -12,7 +12,9 @@ from tests.unit.operations.rollout import simulator
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.update_plan import UpdateAction
-from zktui.operations.summary import Obstacle, ObstacleCode, OperationPreview, OperationResult, ProgressEvent
+from zktui.operations.summary import OperationPreview, OperationResult, ProgressEvent
+from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.review import Review
 from zktui.session import Session
 from zktui.tui.operations.operation import ProgressCallback
 from zktui.tui.operations.operation_screen import OperationScreen
@@ -23,6 +25,11 @@ WIDE = (120, 36)
 NARROW = (80, 24)
 
 
+def make_risk(code: str, text: str) -> Finding:
+    """Return a stop that can be acknowledged."""
+    return Finding.to_acknowledge(FindingLevel.STOP, text, f"To accept the risk, use --acknowledge {code}", code)
+
+
 class FakeOperation:
     """An operation that blocks until the test sets `gate`, or until it is stopped."""
 
@@ -30,9 +37,8 @@ class FakeOperation:
     verb = "restart"
     can_stop = True
 
-    def __init__(self, *obstacles: str, can_start: bool = True) -> None:
-        problems = tuple(Obstacle(ObstacleCode.MEMBERS, text) for text in obstacles)
-        self.preview = OperationPreview("zk-2 goes first", (), problems, (), "zk" if obstacles else "", can_start)
+    def __init__(self, *findings: Finding, has_change: bool = True) -> None:
+        self.preview = OperationPreview("zk-2 goes first", review=Review(findings=findings), has_change=has_change)
         self.result = OperationResult(True, "3 members were replaced.")
         self.prepare_count = 0
         self.confirmations: list[str] = []
@@ -93,4 +99,4 @@ def make_update(
 
 
 def list_codes(preview: OperationPreview) -> list[str]:
-    return [obstacle.code for obstacle in preview.obstacles]
+    return [problem.code for problem in preview.review.problems]

@@ -1,4 +1,4 @@
-"""Tests that each blocker of a rollout requires its own typed confirmation on the screen."""
+"""Tests that each risk of a rollout requires its own typed confirmation on the screen."""
 
 from tests.ui.helpers import read_screen, wait_until
 from tests.ui.operations.driver import WIDE, make_update, open_confirmation, open_operation
@@ -8,7 +8,7 @@ from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 
 
-async def test_statefulset_name_does_not_confirm_data_loss(session: Session) -> None:
+async def test_each_risk_is_confirmed_by_its_own_text(session: Session) -> None:
     world = RolloutSimulator("OnDelete")
     world.servers["zk-0"].standalone = True
     operation = make_update(session, world, UpdateAction.RESTART)
@@ -16,11 +16,13 @@ async def test_statefulset_name_does_not_confirm_data_loss(session: Session) -> 
         await open_operation(pilot, operation)
         assert "standalone" in read_screen(pilot)
         await open_confirmation(pilot)
+        await pilot.press(*"degraded", "enter")
+        await wait_until(pilot, lambda: getattr(pilot.app.screen, "confirmation", None) == "zk-0")
         await pilot.press(*"zk", "enter")
         assert pilot.app.screen.confirmation == "zk-0"
         await pilot.press(*"-0", "enter")
-        await wait_until(pilot, lambda: getattr(pilot.app.screen, "confirmation", "") == "zk")
+        await wait_until(pilot, lambda: getattr(pilot.app.screen, "confirmation", None) == "")
         assert world.patches == []
-        await pilot.press(*"zk", "enter")
+        await pilot.press("y")
         await wait_until(pilot, lambda: len(world.recreated) == 3 and pilot.app.operation_runner.active_run is None)
     assert world.evicted[0] == "zk-0"

@@ -1,4 +1,4 @@
-"""Tests for deploying from the command palette: the form, the preview, obstacles, and applying the objects."""
+"""Tests for deploying from the command palette: the form, the preview, blockers, and applying the objects."""
 
 import dataclasses
 from pathlib import Path
@@ -17,7 +17,7 @@ from zktui.core.kube.api_resources import ApiResource
 from zktui.core.kube.objects import Container, PodSpec, StatefulSet
 from zktui.core.kube.unstructured import Unstructured, get_text
 from zktui.operations.rollout.manifest import DeploySpec
-from zktui.operations.summary import ObstacleCode
+from zktui.operations.summary import CONFLICT_CODE, READ_ONLY_CODE
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.deploy import DeployFormScreen, DeployOperation, parse_deploy_form
@@ -82,17 +82,17 @@ async def test_field_manager_conflict_blocks_deploy(session: Session) -> None:
     api = FakeObjects(Rejection(409, "Conflict", "Apply failed", 0.0, causes))
     preview = await make_operation(with_simulator(session, api)).prepare()
     assert not preview.can_start
-    assert list_codes(preview) == [ObstacleCode.CONFLICT]
-    assert all(part in preview.obstacles[0].text for part in ("zk-pdb", ".spec.maxUnavailable", "somebody"))
+    assert list_codes(preview) == [CONFLICT_CODE]
+    assert all(part in preview.review.blockers[0].text for part in ("zk-pdb", ".spec.maxUnavailable", "somebody"))
 
 
 async def test_size_mismatch_and_read_only_mode_block_deploy(session: Session, tmp_path: Path) -> None:
     preview = await make_operation(with_simulator(session, FakeObjects()), replace(SPEC, members=5)).prepare()
     assert not preview.can_start
-    assert list_codes(preview) == [ObstacleCode.CONFLICT] and "5" in preview.obstacles[0].text
+    assert list_codes(preview) == [CONFLICT_CODE] and "5" in preview.review.blockers[0].text
     read_only_session = FakeWorld().make_session(tmp_path / "closed", read_only=True)
     preview = await make_operation(with_simulator(read_only_session, FakeObjects())).prepare()
-    assert (preview.can_start, list_codes(preview)) == (False, [ObstacleCode.READ_ONLY])
+    assert (preview.can_start, list_codes(preview)) == (False, [READ_ONLY_CODE])
 
 
 @pytest.mark.parametrize(
@@ -126,7 +126,7 @@ async def test_non_zookeeper_statefulset_blocks_deploy(session: Session) -> None
         with_simulator(session, FakeObjects()), cluster=cast(Any, FakePostgresCluster())
     )
     preview = await make_operation(postgres_session).prepare()
-    assert (preview.can_start, list_codes(preview)) == (False, [ObstacleCode.CONFLICT])
+    assert (preview.can_start, list_codes(preview)) == (False, [CONFLICT_CODE])
 
 
 async def test_palette_opens_deploy_form_then_preview(session: Session) -> None:

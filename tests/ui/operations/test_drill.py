@@ -18,7 +18,7 @@ from tests.ui.helpers import (
     wait_for_paint,
     wait_until,
 )
-from tests.ui.operations.driver import list_codes
+from tests.ui.operations.driver import list_codes, make_risk
 from tests.unit.core.builders import make_statefulset
 from zktui.cli.handlers.document import format_document
 from zktui.core.zookeeper.processes import Process
@@ -32,9 +32,11 @@ from zktui.operations.drills.model import (
 )
 from zktui.operations.drills.service import DrillService
 from zktui.operations.drills.storage_recovery import DrillRecovery
-from zktui.operations.summary import ObstacleCode
 from zktui.safety.journal.event import JournalEvent
+from zktui.safety.model.finding import Finding
 from zktui.safety.model.gate import Gate, GateName, GateStatus
+from zktui.safety.model.options import StopOptions
+from zktui.safety.model.review import Review
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.drill import FinishDrillOperation, ProcessDrillOperation, StorageDrillOperation
@@ -44,7 +46,6 @@ from zktui.tui.widgets.confirm import ConfirmScreen
 
 ENSEMBLE = Ensemble(make_statefulset(), "zookeeper")
 OPEN_GATE = Gate(GateName.QUORUM, GateStatus.OK, "2 of 3 serve without zk-0, majority is 2", 0.0)
-BLOCKED_GATE = Gate(GateName.BUDGET, GateStatus.BLOCKED, "zk-pdb allows 0", 0.0)
 SERVER_PROCESS = Process("zookeeper", 7, 1, "java QuorumPeerMain")
 OUTCOME = ProcessOutcome("zk-0", True, Path("/state/drills/p.jsonl"))
 
@@ -55,7 +56,7 @@ class FakeDrillService:
 
     def __init__(self) -> None:
         self.unfinished: tuple[DrillRecovery, ...] = ()
-        self.gates: tuple[Gate, ...] = (OPEN_GATE,)
+        self.safety = Review(gates=(OPEN_GATE,))
         self.process_outcome = replace(
             OUTCOME, stopped=0.4, elected=1.2, restarted=2.0, ready=9.0, rejoined=6.1, outage_seconds=0.8
         )
@@ -64,32 +65,25 @@ class FakeDrillService:
         self.accept_outage_flags: list[bool] = []
 
     async def review_process(self, ensemble: Ensemble, member: str) -> ProcessReview:
-        return ProcessReview(ensemble, member, None, True, self.gates, SERVER_PROCESS)
+        return ProcessReview(ensemble, member, None, True, SERVER_PROCESS, self.safety)
 
     async def run_process_drill(
-        self, review: ProcessReview, confirmation: str, on_event: DrillEventCallback, *, acknowledged: frozenset[str]
+        self, review: ProcessReview, confirmation: str, on_event: DrillEventCallback
     ) -> ProcessOutcome:
+        review.safety.require_start()
         self.confirmations.append(confirmation)
         on_event(JournalEvent(1, TIMESTAMP, "restarted", "zk-0 was started again", data={"seconds": 2.04}))
         return self.process_outcome
 
-    async def review_storage(
-        self, ensemble: Ensemble, *, orphan: bool = True, accept_outage: bool = False
-    ) -> StorageReview:
-        self.accept_outage_flags.append(accept_outage)
-        return StorageReview(ensemble, orphan, {}, remarks=("its volumes are Retain",))
+    async def review_storage(self, ensemble: Ensemble, options: StopOptions, *, orphan: bool) -> StorageReview:
+        self.accept_outage_flags.append(options.accept_outage)
+        return StorageReview(ensemble, orphan, {}, Review(options), remarks=("its volumes are Retain",))
 
     async def run_storage_drill(
-        self,
-        review: StorageReview,
-        confirmation: str,
-        on_event: DrillEventCallback,
-        *,
-        accept_outage: bool = False,
-        acknowledged: frozenset[str],
+        self, review: StorageReview, confirmation: str, on_event: DrillEventCallback
     ) -> StorageOutcome:
         self.confirmations.append(confirmation)
-        self.accept_outage_flags.append(accept_outage)
+        self.accept_outage_flags.append(review.safety.options.accept_outage)
         return self.storage_outcome
 
     def list_unfinished(self) -> tuple[DrillRecovery, ...]:
@@ -113,7 +107,7 @@ async def test_process_drill_shows_preview_progress_and_result() -> None:
     drills, lines = FakeDrillService(), list[str]()
     operation = make_process_drill(drills)
     preview = await operation.prepare()
-    assert (preview.confirmation, preview.can_start, preview.obstacles) == ("zk-0", True, ())
+    assert (preview.confirmation, preview.can_start, preview.review.problems) == ("zk-0", True, ())
     assert OPEN_GATE.evidence in format_document(preview.document)
     assert not operation.can_stop
     result = await operation.execute("zk-0", lambda event: lines.append(event.text))
@@ -123,12 +117,19 @@ async def test_process_drill_shows_preview_progress_and_result() -> None:
     assert "6.1s" in result.text
 
 
-async def test_blocked_gate_prevents_process_drill() -> None:
+async def test_blocker_prevents_process_drill() -> None:
     drills = FakeDrillService()
-    drills.gates = (BLOCKED_GATE,)
+    drills.safety = Review(findings=(Finding.to_block("too-few-voters", "zk-2 is down"),))
     preview = await make_process_drill(drills).prepare()
-    assert (preview.can_start, list_codes(preview)) == (False, [ObstacleCode.DRILL_BLOCKED])
-    assert preview.obstacles[0].text.startswith(GateName.BUDGET.label)
+    assert (preview.can_start, list_codes(preview)) == (False, ["too-few-voters"])
+
+
+async def test_process_drill_runs_with_the_risks_that_the_screen_has_asked_about() -> None:
+    drills = FakeDrillService()
+    drills.safety = Review(findings=(make_risk("outage", "default/zk has only 1 voter"),))
+    operation = make_process_drill(drills)
+    assert (await operation.prepare()).review.missing_codes == ("outage",)
+    assert (await operation.execute("zk-0", lambda event: None)).succeeded
 
 
 async def test_failure_names_error_and_journal() -> None:
@@ -211,7 +212,7 @@ async def test_interrupted_drill_can_be_finished(tmp_path: Path) -> None:
     drills, lines = FakeDrillService(), list[str]()
     operation = FinishDrillOperation(cast(DrillService, drills), make_recovery(tmp_path))
     preview = await operation.prepare()
-    assert (preview.confirmation, preview.can_start, preview.obstacles) == ("", True, ())
+    assert (preview.confirmation, preview.can_start, preview.review.problems) == ("", True, ())
     assert f"kubectl create --save-config=false -f {tmp_path}/statefulset.json" in format_document(preview.document)
     result = await operation.execute("", lambda event: lines.append(event.text))
     assert (drills.confirmations, lines) == (["zk"], ["zk is there again (+0.5s)"])

@@ -12,6 +12,7 @@ from tests.ui.operations.driver import (
     WIDE,
     FakeOperation,
     list_codes,
+    make_risk,
     make_rollout_service,
     make_update,
     open_confirmation,
@@ -24,11 +25,13 @@ from zktui.core.interfaces import Rejection
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.operations.summary import (
-    ObstacleCode,
+    INVALID_REQUEST_CODE,
+    READ_ONLY_CODE,
     OperationResult,
     ProgressEvent,
 )
 from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.finding import Finding
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.operation import ProgressCallback
@@ -64,16 +67,19 @@ async def test_operation_shows_preview_asks_and_reports_progress(session: Sessio
         await wait_until(pilot, lambda: operation.prepare_count == 2)
 
 
-async def test_obstacle_requires_typed_confirmation(session: Session) -> None:
-    operation = FakeOperation("2 of 3 voters serve")
+async def test_risk_requires_its_typed_code(session: Session) -> None:
+    operation = FakeOperation(make_risk("degraded", "2 of 3 voters serve"))
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await open_operation(pilot, operation)
         assert "2 of 3 voters serve" in read_screen(pilot)
         await open_confirmation(pilot)
         await pilot.press("y", "enter")
-        assert isinstance(pilot.app.screen, ConfirmScreen), "a single key does not confirm"
-        await pilot.press("backspace", *"zk", "enter")
-        await wait_until(pilot, lambda: operation.confirmations == ["zk"])
+        assert pilot.app.screen.confirmation == "degraded", "a single key does not confirm"
+        await pilot.press("backspace", *"degraded", "enter")
+        await wait_until(pilot, lambda: getattr(pilot.app.screen, "confirmation", None) == "")
+        assert operation.confirmations == []
+        await pilot.press("y")
+        await wait_until(pilot, lambda: operation.confirmations == [""])
         operation.gate.set()
 
 
@@ -113,7 +119,7 @@ async def test_error_at_start_is_shown_with_its_hint(session: Session) -> None:
 
 
 async def test_start_is_disabled_when_operation_cannot_start(session: Session) -> None:
-    operation = FakeOperation("no update is open", can_start=False)
+    operation = FakeOperation(Finding.to_block("conflict", "no update is open"))
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = await open_operation(pilot, operation)
         await pilot.press("s")
@@ -175,7 +181,7 @@ async def test_restart_previews_then_replaces_all_members(session: Session) -> N
     world = simulator.RolloutSimulator()
     operation = make_update(session, world, UpdateAction.RESTART)
     preview = await operation.prepare()
-    assert (preview.obstacles, preview.confirmation, preview.can_start) == ((), "", True)
+    assert (preview.review.problems, preview.confirmation, preview.can_start) == ((), "", True)
     assert world.patches == [], "the preview changes nothing"
     result, lines = await execute_operation(operation)
     assert result.succeeded
@@ -193,12 +199,11 @@ async def test_stopped_update_can_be_started_again(session: Session) -> None:
     assert (await execute_operation(operation))[0].succeeded
 
 
-async def test_member_down_is_obstacle_to_restart(session: Session) -> None:
+async def test_restart_with_a_member_down_needs_an_acknowledgment(session: Session) -> None:
     world = simulator.RolloutSimulator()
     world.servers["zk-0"].broken = True
     preview = await make_update(session, world, UpdateAction.RESTART).prepare()
-    assert preview.confirmation == "zk"
-    assert ObstacleCode.MEMBERS in list_codes(preview)
+    assert (preview.can_start, preview.review.missing_codes) == (True, ("degraded",))
 
 
 async def test_update_history_is_view_only(session: Session) -> None:
@@ -206,7 +211,7 @@ async def test_update_history_is_view_only(session: Session) -> None:
     preview = await HistoryOperation(make_rollout_service(session, world), world.make_ensemble()).prepare()
     assert preview.is_view_only
     assert "zookeeper:3.8 -> zookeeper:3.9" in format_document(preview.document)
-    view_only = FakeOperation(can_start=False)
+    view_only = FakeOperation(has_change=False)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = await open_operation(pilot, view_only)
         await pilot.press("s")
@@ -251,13 +256,13 @@ async def test_set_resources_is_blocked_without_matching_container(session: Sess
     resources = ResourceRequirements({"cpu": "300m"})
     preview = await make_update(session, simulator.RolloutSimulator(), UpdateAction.SET_RESOURCES, resources).prepare()
     assert not preview.can_start  # the simulated StatefulSet's document has no container
-    assert list_codes(preview) == [ObstacleCode.INVALID_REQUEST]
+    assert list_codes(preview) == [INVALID_REQUEST_CODE]
 
 
 async def test_read_only_mode_prevents_restart(world: FakeWorld, tmp_path: Path) -> None:
     read_only_session = world.make_session(tmp_path, read_only=True)
     preview = await make_update(read_only_session, simulator.RolloutSimulator(), UpdateAction.RESTART).prepare()
-    assert (preview.can_start, list_codes(preview)) == (False, [ObstacleCode.READ_ONLY])
+    assert (preview.can_start, list_codes(preview)) == (False, [READ_ONLY_CODE])
 
 
 @pytest.mark.slow

@@ -195,7 +195,7 @@ class OperationScreen(TypeAheadGuardMixin, CancelOnRemoveMixin, Screen[None]):
                 self._acknowledge(preview, codes[1:])
 
         stops = (stop for stop in preview.review.unacknowledged if stop.code == codes[0])
-        rows = [build_row("", [Span(to_sentence(stop.text), Tone.BLOCKED)]) for stop in stops]
+        rows = [build_row([Span("✗ ", Tone.BLOCKED)], to_sentence(stop.text)) for stop in stops]
         confirmation = get_confirmation(codes[0]) or codes[0]
         dialog = ConfirmScreen("Accept this risk?", rows, "accept the risk", confirmation=confirmation, danger=True)
         get_app(self).push_screen(dialog, on_answered)
