@@ -39,6 +39,11 @@ READ_COMMANDS = {
     *("znode diff", "znode du", "znode export", "znode find", "znode get", "znode grep", "znode ls"),
     *("znode stat", "znode tree", "znode watch", "znode whoami"),
 }
+STOPPING_COMMANDS = {
+    *("maintain", "restart", "set-resources", "deploy", "drill process", "drill storage"),
+    *("rollout restart", "rollout undo", "rollout resume", "rollout pause"),
+}
+"""These stop members or hold their update, so each must have --plan."""
 INTERACTIVE_COMMANDS = {"", "demo", "serve"}
 """These open the screen, where only a key press changes anything. tests/ui covers their read-only mode."""
 
@@ -68,6 +73,7 @@ def test_every_command_is_classified() -> None:
     write_commands = {case.command for case in WRITE_CASES}
     assert sorted([*READ_COMMANDS, *INTERACTIVE_COMMANDS, *write_commands]) == sorted(COMMANDS)
     assert {command for command in COMMANDS if list_preview_flags(command)} <= write_commands
+    assert {command for command in COMMANDS if "--plan" in list_preview_flags(command)} >= STOPPING_COMMANDS
 
 
 @pytest.mark.sample

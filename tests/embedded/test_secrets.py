@@ -35,6 +35,11 @@ READS = (
     *("rollout restart", "rollout undo", "rollout resume", "set-resources --container zookeeper --requests cpu=123m"),
     *("deploy --diff --force", "drill process zk-0", "drill storage"),
 )
+PLANS = (
+    *("rollout restart --plan", "rollout undo --plan", "rollout resume --plan", "rollout pause --plan"),
+    *("set-resources --container zookeeper --requests cpu=123m --plan", "deploy --force --plan"),
+    *("drill process zk-0 --plan", "drill storage --plan", "drill storage --cascade background --plan"),
+)
 READS_OF_A_CRASH = ("logs zk-2 --previous", "rollout history --revision 2")
 ZNODE_COMMANDS = (
     *("znode create /app value", "znode set /app other", "znode acl /app", "znode whoami"),
@@ -180,14 +185,14 @@ def test_every_command_is_swept():
 
 
 def test_commands_on_a_healthy_ensemble(sweep):
-    sweep.run_in_each_format(*READS)
+    sweep.run_in_each_format(*READS, *PLANS)
     sweep.assert_no_secret()
     assert f"password={REDACTED}" in sweep.outputs["logs"]
 
 
 def test_commands_on_a_rollout_that_crashes(sweep):
     crash_last_member(sweep)
-    sweep.run_in_each_format(*READS, *READS_OF_A_CRASH)
+    sweep.run_in_each_format(*READS, *PLANS, *READS_OF_A_CRASH)
     sweep.assert_no_secret()
     assert f"password={REDACTED}" in sweep.outputs["status"]
 

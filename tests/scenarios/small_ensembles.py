@@ -15,6 +15,12 @@ from tests.scenarios.shapes import Shape
 
 LABELS = {"app": "zk"}
 QUICK_FLAGS = ("--yes", "--dwell", "1s")
+ACCEPT_DEGRADED = ("--acknowledge", "degraded")
+
+
+def accept_no_return(namespace: str) -> list[str]:
+    """Return the flags with which a rollout gives three members a template that fits no node."""
+    return [f"--acknowledge=no-return:{namespace}/zk-{ordinal}" for ordinal in range(3)]
 
 
 def make_shape(namespace: str, replicas: int = 3, strategy: str = "RollingUpdate") -> Shape:

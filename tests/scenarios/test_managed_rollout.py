@@ -15,7 +15,14 @@ from tests.context_flags import find_bare_commands
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import run_command
 from tests.scenarios.extra_ensembles import list_pods, run_kubectl
-from tests.scenarios.small_ensembles import QUICK_FLAGS, deploy_any_size, list_uids, make_shape, wait_for_serving
+from tests.scenarios.small_ensembles import (
+    QUICK_FLAGS,
+    accept_no_return,
+    deploy_any_size,
+    list_uids,
+    make_shape,
+    wait_for_serving,
+)
 
 OWNER = {
     "apiVersion": "zookeeper.stackable.tech/v1alpha1",
@@ -143,7 +150,8 @@ def test_suggested_commands_work_as_printed(empty_cluster, folder) -> None:
         assert shell.run(find_suggestion(missing.err, "history")).code == 0
 
         before = list_uids(empty_cluster, shape)
-        stuck = shell.run(f"{shell.zktui} set-resources zk --requests cpu=9999 --timeout 8s {shlex.join(QUICK_FLAGS)}")
+        flags = shlex.join([*QUICK_FLAGS, *accept_no_return(shape.name)])
+        stuck = shell.run(f"{shell.zktui} set-resources zk --requests cpu=9999 --timeout 8s {flags}")
         assert stuck.code == 3, stuck
         undone = shell.run(find_suggestion(stuck.out, "undo"))
         assert undone.code == 0, undone

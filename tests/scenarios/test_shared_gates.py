@@ -7,8 +7,10 @@ from tests.scenarios import shapes
 from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.extra_ensembles import EXIT_NO_GO, deploy_shape, list_pods, run_kubectl
 from tests.scenarios.small_ensembles import (
+    ACCEPT_DEGRADED,
     LABELS,
     QUICK_FLAGS,
+    accept_no_return,
     apply_shape,
     deploy_any_size,
     list_uids,
@@ -29,11 +31,14 @@ def test_undo_replaces_unschedulable_member_first(empty_cluster: ScenarioCluster
         }
         patch = json.dumps({"spec": {"template": {"spec": unschedulable_spec}}})
         run_kubectl(empty_cluster, "-n", shape.name, "patch", "statefulset", "zk", "-p", patch)
-        stuck = run_zktui(empty_cluster, shape, "rollout", "resume", *QUICK_FLAGS, "--timeout", "30s")
+        resume = ("rollout", "resume", *QUICK_FLAGS, "--timeout", "30s")
+        refused = run_zktui(empty_cluster, shape, *resume)
+        assert refused.code == EXIT_NO_GO and "--acknowledge no-return:stuck/zk-1" in refused.err, refused
+        stuck = run_zktui(empty_cluster, shape, *resume, *accept_no_return(shape.name))
         assert stuck.code == EXIT_NO_GO, stuck
         assert "zk-1 is Pending: FailedScheduling" in stuck.out, stuck
 
-        undone = run_zktui(empty_cluster, shape, "rollout", "undo", *QUICK_FLAGS, "--override", "zk", "-o", "json")
+        undone = run_zktui(empty_cluster, shape, "rollout", "undo", *QUICK_FLAGS, *ACCEPT_DEGRADED, "-o", "json")
         assert undone.code == 0, undone
         assert undone.json()["replaced"] == ["zk-1", "zk-2"]
         assert wait_for_serving(empty_cluster, shape, 3)["zk-0"]["uid"] == before["zk-0"]["uid"]
@@ -51,8 +56,8 @@ def test_restarting_standalone_member_requires_data_loss_acknowledgment(
         before = list_uids(empty_cluster, shape)
         for command in (
             ("drill", "process", "zk-0", "--yes"),
-            ("rollout", "restart", *QUICK_FLAGS, "--override", "zk"),
-            ("set-resources", "--requests", "cpu=10m", *QUICK_FLAGS, "--override", "zk"),
+            ("rollout", "restart", *QUICK_FLAGS, *ACCEPT_DEGRADED),
+            ("set-resources", "--requests", "cpu=10m", *QUICK_FLAGS, *ACCEPT_DEGRADED),
         ):
             rejected = run_zktui(empty_cluster, shape, *command)
             assert rejected.code == EXIT_NO_GO, rejected
@@ -60,7 +65,7 @@ def test_restarting_standalone_member_requires_data_loss_acknowledgment(
         assert list_uids(empty_cluster, shape) == before
         assert not any(pod["status"]["containerStatuses"][0]["restartCount"] for pod in list_pods(empty_cluster, shape))
 
-        accept = ("--override", "zk", "--acknowledge", "data-loss:grow/zk-0")
+        accept = (*ACCEPT_DEGRADED, "--acknowledge", "data-loss:grow/zk-0")
         joined = run_zktui(empty_cluster, shape, "rollout", "resume", *QUICK_FLAGS, *accept, "-o", "json")
         assert (joined.code, joined.json()["replaced"]) == (0, ["zk-0"]), joined
         wait_for_serving(empty_cluster, shape, 3)
@@ -75,7 +80,7 @@ def test_rollout_of_five_voters_replaces_frozen_member_first(empty_cluster: Scen
         before = list_uids(empty_cluster, shape)
 
         blocked = run_zktui(
-            empty_cluster, shape, "rollout", "restart", *QUICK_FLAGS, "--override", "zk", "--timeout", "5s"
+            empty_cluster, shape, "rollout", "restart", *QUICK_FLAGS, *ACCEPT_DEGRADED, "--timeout", "5s"
         )
         assert blocked.code == EXIT_NO_GO, blocked
         assert all(text in blocked.out for text in ("zk-4", "3/5 up", "1 spare")), blocked
@@ -83,6 +88,6 @@ def test_rollout_of_five_voters_replaces_frozen_member_first(empty_cluster: Scen
 
         on_delete = {"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}}}
         run_kubectl(empty_cluster, "patch", "statefulset", "zk", "-p", json.dumps(on_delete))
-        resumed = run_zktui(empty_cluster, shape, "rollout", "resume", *QUICK_FLAGS, "--override", "zk", "-o", "json")
+        resumed = run_zktui(empty_cluster, shape, "rollout", "resume", *QUICK_FLAGS, *ACCEPT_DEGRADED, "-o", "json")
         assert resumed.code == 0, resumed
         assert (resumed.json()["replaced"][0], resumed.json()["left"]) == ("zk-0", [])

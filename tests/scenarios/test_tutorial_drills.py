@@ -111,6 +111,8 @@ def test_drills_change_nothing_without_confirmation(cluster: ScenarioCluster, ap
         assert "--yes" in result.err
         result = cluster.zktui("drill", *arguments, "--yes", "--read-only")
         assert result.code == 2, result
+        result = cluster.zktui("drill", *arguments, "--plan", "--read-only")
+        assert result.code == 0, result
     unknown = cluster.zktui("drill", "process", "zk-9", "--yes")
     assert unknown.code == 2
     assert "zk-9" in unknown.err and "default/zk" in unknown.err

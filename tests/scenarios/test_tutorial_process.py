@@ -13,6 +13,7 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, wait_for
+from tests.scenarios.small_ensembles import ACCEPT_DEGRADED, accept_no_return
 from tests.scenarios.waits import (
     STATEFUL_SET_PATH,
     get_pod,
@@ -181,10 +182,10 @@ def test_rollout_is_rejected_while_ensemble_is_degraded(cluster: ScenarioCluster
     for arguments in (("set-resources", "zk", "--requests", "cpu=300m"), ("rollout", "restart", "zk")):
         rejected = cluster.zktui(*arguments, "--yes")
         assert rejected.code == 3, rejected
-        assert "2/3 voters" in rejected.err
-        assert "--override zk" in rejected.err
-        mistyped = cluster.zktui(*arguments, "--yes", "--override", "zk-2")
-        assert mistyped.code == 2, mistyped
+        assert "2/3 up" in rejected.err
+        assert "--acknowledge degraded" in rejected.err
+        mistyped = cluster.zktui(*arguments, "--yes", "--acknowledge", "degrade")
+        assert mistyped.code == 3, mistyped
     assert api.get(STATEFUL_SET_PATH)["status"]["updateRevision"] == revision
     current = index_members(cluster.read_ensemble())
     assert {name: current[name]["uid"] for name in ("zk-0", "zk-1")} == {n: before[n]["uid"] for n in ("zk-0", "zk-1")}
@@ -208,7 +209,12 @@ def _assert_checks_report_missing_voter(cluster: ScenarioCluster) -> None:
 def test_unschedulable_member_stops_rollout_until_undo(cluster: ScenarioCluster, api: RawApiClient) -> None:
     """The update stops at the member that cannot be scheduled, and the other two keep serving until the undo."""
     before = index_members(wait_for_healthy(cluster))
-    result = cluster.zktui("set-resources", "zk", "--requests", "cpu=900", "--yes", "--timeout", "20s", "-o", "json")
+    arguments = ("set-resources", "zk", "--requests", "cpu=900", "--yes", "--timeout", "20s", "-o", "json")
+    refused = cluster.zktui(*arguments)
+    assert refused.code == 3, refused
+    assert sorted(refused.json()["unacknowledged"]) == [f"no-return:default/{name}" for name in sorted(before)]
+
+    result = cluster.zktui(*arguments, *accept_no_return("default"))
     assert result.code == 3, result
     document = result.json()
     assert (document["status"], document["replaced"]) == ("blocked", [])
@@ -218,8 +224,8 @@ def test_unschedulable_member_stops_rollout_until_undo(cluster: ScenarioCluster,
     current = index_members(ensemble)
     assert {name: current[name]["uid"] for name in ("zk-0", "zk-1")} == {n: before[n]["uid"] for n in ("zk-0", "zk-1")}
     rejected = run_rollout(cluster, "undo", "--yes", code=3)
-    assert "--override zk" in rejected.err
-    undone = run_rollout(cluster, "undo", "--yes", "--override", "zk", "--dwell", "1s", "-o", "json").json()
+    assert "--acknowledge degraded" in rejected.err
+    undone = run_rollout(cluster, "undo", "--yes", *ACCEPT_DEGRADED, "--dwell", "1s", "-o", "json").json()
     assert (undone["status"], undone["replaced"]) == ("done", ["zk-2"])
     wait_for_healthy(cluster)
 

@@ -100,7 +100,7 @@ def test_growth_by_two_voters_is_refused_and_can_be_taken_back(cluster: Scenario
     run_kubectl(cluster, "patch", "sts/zk", "--type=json", "-p", json.dumps(growth))
     try:
         wait_for("the new pods", lambda: cluster.kubectl("get", "pods", "zk-3", "zk-4").code == 0)
-        resume = cluster.zktui("rollout", "resume", "zk", "--yes", "--spare", "0", "--override", "zk")
+        resume = cluster.zktui("rollout", "resume", "zk", "--yes", "--spare", "0", "--acknowledge", "degraded")
         assert resume.code == EXIT_NO_GO and "scale statefulset/zk --replicas=3" in resume.err, resume
         for advisor in ("status", "where", "check"):
             assert "rollout resume" not in cluster.zktui(advisor).out
