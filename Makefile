@@ -100,8 +100,9 @@ e2e-smoke: test-tools $(VENV)/.dev zookeeper ## drain, resume, rollout, port-for
 vectors: $(VENV)/.dev ## record a real API server's replies (ARGS='leases cordons': only these; ARGS=--check: compare)
 	@$(PY) -m tests.e2e.record $(ARGS)
 
-docs: $(VENV)/.dev ## generate the CLI reference
+docs: $(VENV)/.dev ## generate the CLI reference, and the table of the rules for stopping a member
 	@$(PY) -m tests.unit.docs.cli_page >docs/reference/cli.md
+	@$(PY) -m tests.unit.docs.rules_page >docs/reference/stop-rules.md
 
 drain-table: $(VENV)/.dev ## print the cases in which the tests compare zktui with kubectl drain
 	@$(PY) -m tests.e2e.parity

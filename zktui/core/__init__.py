@@ -1,1 +1,1 @@
-"""The domain model and its rules. This package does no I/O, and depends on no library except msgspec."""
+"""The domain model and its rules. This package does no I/O."""

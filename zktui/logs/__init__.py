@@ -1,1 +1,1 @@
-"""Parses the members' logs, groups the lines into events, and searches and merges them for both front ends."""
+"""Searches, filters and merges the members' logs for both front ends. `core.logs` parses them."""

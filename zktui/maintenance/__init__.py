@@ -1,1 +1,1 @@
-"""Node maintenance. This package depends only on `core` and msgspec, never on the UI or a client."""
+"""The drain of nodes: its planner, engine, state, resume and report. `safety` says when a member may be evicted."""

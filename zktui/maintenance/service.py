@@ -407,9 +407,7 @@ class MaintenanceService:
         ensembles = tuple(e.ensemble for e in self._view().ensembles)
         with closing(self._open_action_journal()) as journal:
             return await run_remediation(
-                self._cluster,
-                self._members,
-                self._clock,
+                self._inspection,
                 journal,
                 ensembles,
                 action,

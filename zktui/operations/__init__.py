@@ -1,1 +1,1 @@
-"""Work on an ensemble other than node maintenance: checks, rollouts and drills."""
+"""Work on an ensemble other than node maintenance: checks, restarts, deploys, rollouts and drills."""

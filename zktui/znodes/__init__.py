@@ -1,4 +1,4 @@
-"""Reads, searches, compares and changes znodes for both front ends. It depends only on `core` and `util`.
+"""Reads, searches, compares and changes znodes for both front ends.
 
 - `reader`, `routing`, `browser_session`: the browser's reads of single znodes, through any serving member
 - `tree_model`, `formats`: the rows of the tree and of a value

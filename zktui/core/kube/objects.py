@@ -232,6 +232,7 @@ class PodSpec(Struct, frozen=True):
     requests: PodRequests = PodRequests()
     """The parts of `cpu`, `memory` and `other_requests`. During a resize, all four are what the pod holds now."""
     priority_class: str | None = None
+    restart_policy: str = "Always"
 
     @property
     def ephemeral_claims(self) -> tuple[str, ...]:

@@ -142,9 +142,9 @@ class PodRun(Struct, frozen=True):
     """Whether a resume was the first to list the pod, so that it may have arrived after the node was drained."""
     is_held_by_finalizer: bool = False
     awaits_new_node: bool = False
-    """Whether the member has no room, and is evicted so that an autoscaler adds a node. See `engine.new_node`."""
+    """Whether the member has no room, and is evicted so that an autoscaler adds a node. See `drain.new_node`."""
     was_down: bool = False
-    """Whether the member was not serving before its eviction. See `engine.down_members`."""
+    """Whether the member was not serving before its eviction. See `engine.ensembles.down_members`."""
 
     @property
     def is_server(self) -> bool:

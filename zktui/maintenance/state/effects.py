@@ -79,7 +79,7 @@ class DeletePod(Struct, frozen=True):
 
 
 Remediation = TaintNode | CreateBudget | DeleteClaim | DeletePod
-"""A change that is made only at the user's explicit request (see `gates.remediations`)."""
+"""A change that is made only at the user's explicit request (see `rules.remediations`)."""
 
 Change = CordonNode | AnnotateNode | EvictPod | CreateLease | UpdateLease | Remediation
 """A write to the cluster. It is sent once and never canceled, and its result arrives as a `ReplyInput`.

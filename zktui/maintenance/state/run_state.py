@@ -154,7 +154,7 @@ class ForbiddenPeriod(NamedTuple):
 
 
 class LeaseState(Struct, frozen=True):
-    """The run's Leases, which `engine.lease_renewal` maintains. Each mapping is by namespace."""
+    """The run's Leases, which `engine.lifecycle.lease_renewal` maintains. Each mapping is by namespace."""
 
     held: Mapping[str, Lease] = {}
     """The Leases that this run holds, as the server last returned them."""

@@ -1,1 +1,1 @@
-"""Restarts one member by evicting its pod, under the gates of a maintenance."""
+"""Restarts one member by evicting its pod."""

@@ -40,6 +40,10 @@ def iter_no_rollout_verdicts(
     if not_ready_gate := check_node_ready(snapshot, pod):
         yield Verdict(Rule.NODE_READY, not_ready_gate)
 
+    if pod.spec.restart_policy != "Always":
+        reason = f"{pod.name} has the restartPolicy {pod.spec.restart_policy}, so its server may not be restarted"
+        yield Verdict(Rule.CONTAINER_RESTART, Gate(GateName.NO_ROLLOUT, GateStatus.BLOCKED, reason, snapshot.at))
+
     all_pods = snapshot.get_member_pods(ensemble)
     for owner_group in ensemble.parts:
         group_pods = [other for other in all_pods if owner_group.owns(other)]

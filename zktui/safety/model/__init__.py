@@ -1,1 +1,1 @@
-"""The types of findings, gates and options, and of what clients experience."""
+"""The table of the rules for each way of stopping a member, and the types of findings, gates and options."""

@@ -6,7 +6,7 @@ LEASE_NAME = "zktui-maintenance"
 RUN_ANNOTATION = "zktui/run"
 """Holds the run's id, on the Lease and on the nodes that the run has cordoned."""
 STATE_ANNOTATION = "zktui/state"
-"""Holds the state that cannot be read from the cluster, as JSON, on the primary Lease (see `state.lease_record`)."""
+"""Holds the state that cannot be read from the cluster, as JSON, on the primary Lease (see `lease.run_header`)."""
 PRIMARY_NAMESPACE_ANNOTATION = "zktui/home"
 """Names the namespace whose Lease holds the state, on the run's other Leases."""
 

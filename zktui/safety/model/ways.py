@@ -1,7 +1,7 @@
 """The ways in which a member is stopped, and the table of the rules that apply to each.
 
 Every rule applies to every way, unless one of its exemptions says otherwise. A finding whose code is in no rule applies
-to every way. docs/maintenance.md has the same table, which `make docs` generates from this one.
+to every way. `make docs` generates docs/reference/stop-rules.md from this table.
 """
 
 import enum
@@ -62,7 +62,7 @@ class Case(enum.Enum):
     NOT_SERVING = "the member does not report that it serves"
     DOWN = "the member is certainly not serving"
     DOWN_WITHOUT_QUORUM = "the member is certainly not serving, and `no-quorum` is acknowledged"
-    NOT_EVICTED = "zktui evicts no serving member, as it does under `OnDelete`"
+    NOT_EVICTED = "the strategy is `RollingUpdate` or the member is down"
     BLOCKS_UPDATE = "an update waits for this very pod"
     BLOCKS_LAST_STEP = "an update waits for this very pod, and no other pod is outdated"
 
@@ -195,6 +195,11 @@ class Rule(enum.Enum):
     )
     RECREATION = RuleSpec(
         "The pod's owner recreates it", ("not-recreated", "lower-ordinal-not-ready", "strimzi"), (_SIGNAL_SKIPS,)
+    )
+    CONTAINER_RESTART = RuleSpec(
+        "The kubelet restarts the container",
+        ("restart-policy",),
+        (Exemption(tuple(way for way in Way if way is not Way.SIGNAL), Effect.SKIP, "The whole pod is replaced."),),
     )
     SAME_REVISION = RuleSpec(
         "The new pod has the same revision",

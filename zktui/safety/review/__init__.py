@@ -1,1 +1,1 @@
-"""The findings about stopping members, before anything is changed."""
+"""The findings about stopping members, and the review of every stop outside a drain."""

@@ -1,1 +1,1 @@
-"""The screens for deploys, rolling updates and drills."""
+"""The screens for restarts, deploys, rolling updates and drills."""

@@ -226,6 +226,7 @@ class PodSpec(WireStruct):
     hostname: str = ""
     subdomain: str = ""
     host_network: bool = False
+    restart_policy: str = "Always"
     containers: list[Container] | None = None
     init_containers: list[Container] | None = None
     tolerations: list[Toleration] | None = None

@@ -1,4 +1,4 @@
-"""A run's Leases, one in each namespace whose members it moves, held by the rules of `state.lease`.
+"""A run's Leases, one in each namespace whose members it moves, held by the rules of `safety.lease`.
 
 Each Lease is renewed, conditional on its resourceVersion, before every change, so that a run that has lost it cannot
 continue. The same request writes the run's state, so that the Lease announces each change before it is made. The

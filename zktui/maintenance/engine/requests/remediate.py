@@ -2,8 +2,7 @@
 
 from collections.abc import Collection, Sequence
 
-from zktui.core.interfaces import Clock, KubeClient, MemberClient, NoResponse, Rejection, Reply, Success
-from zktui.core.zookeeper.data_comparison import DATA_DIFFERS
+from zktui.core.interfaces import Clock, KubeClient, NoResponse, Rejection, Reply, Success
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.drain.evict import build_gate_input
 from zktui.maintenance.engine.lifecycle import lease_renewal
@@ -32,12 +31,13 @@ from zktui.safety.model.pause_reason import PauseReason
 from zktui.safety.model.review import Review
 from zktui.safety.model.ways import Way
 from zktui.safety.monitor.member_monitor import MemberMonitor
-from zktui.safety.review.last_check import judge_again, wait_until_clear
+from zktui.safety.review.judge import judge_stop
+from zktui.safety.review.last_check import wait_until_clear
 from zktui.safety.review.request import StopRequest
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.safety.snapshot.collect import read_snapshot
 from zktui.safety.snapshot.owner_labels import drop_added_labels
-from zktui.safety.snapshot.restart_facts import STORAGE_MAX_AGE
+from zktui.safety.snapshot.restart_facts import STORAGE_MAX_AGE, InspectionClients, read_container_facts
 from zktui.safety.snapshot.scope import SnapshotScope
 from zktui.util.structs import replace
 
@@ -207,9 +207,7 @@ def interpret_reply(change: Remediation, reply: Reply[object]) -> tuple[str, boo
 
 
 async def run_remediation(
-    cluster: KubeClient,
-    members: MemberClient,
-    clock: Clock,
+    clients: InspectionClients,
     journal: Journal,
     ensembles: Sequence[Ensemble],
     action: Action,
@@ -222,6 +220,9 @@ async def run_remediation(
     Each change is journaled before it is sent. If the action removes members, `identity` holds their Lease meanwhile.
     Raise `RunStartError` if the action is not completed.
     """
+    cluster = clients.cluster
+    members = clients.members
+    clock = clients.clock
     if action.kind is ActionKind.CREATE_BUDGET:
         ensembles = [await drop_added_labels(cluster, ensemble) for ensemble in ensembles]
     scope = SnapshotScope(tuple(ensembles), for_gates=True, configs=needs_quorum(action))
@@ -239,7 +240,7 @@ async def run_remediation(
         if needs_quorum(action):
             ensemble, _ = find_member(action.target, snapshot, ensembles)
             monitor = MemberMonitor(cluster, members, clock, ensemble)
-            await _wait_for_gates(monitor, leases[ensemble.namespace], action, confirmation, clock, acknowledged)
+            await _wait_for_gates(clients, monitor, leases[ensemble.namespace], action, confirmation, acknowledged)
             snapshot = monitor.snapshot
         elif leases:
             snapshot = await read_snapshot(cluster, members, clock, scope)
@@ -256,19 +257,22 @@ async def run_remediation(
 
 
 async def _wait_for_gates(
+    clients: InspectionClients,
     monitor: MemberMonitor,
     lease: LeaseLock,
     action: Action,
     confirmation: str,
-    clock: Clock,
     acknowledged: Collection[str],
 ) -> None:
     """Wait until the member that this repair replaces passes its gates.
 
     Raise `RemediationRejectedError` or `RunStartError` if it cannot.
     """
-    monitor.compares_data = DATA_DIFFERS not in acknowledged
+    clock = clients.clock
+    request = StopRequest(Way.VOLUME, StopOptions(acknowledged=frozenset(acknowledged)))
+    monitor.compares_data = request.options.compares_data
     await monitor.poll(for_gates=False)  # The first snapshot only begins the comparison of the data.
+    facts = await read_container_facts(clients, monitor.snapshot, monitor.ensemble, acknowledged=())
 
     async def read_review() -> Review:
         snapshot = await monitor.poll(storage_max_age=STORAGE_MAX_AGE)
@@ -276,8 +280,7 @@ async def _wait_for_gates(
         # Fail now if it would be rejected.
         plan_remediation(action, confirmation, snapshot, ensembles, clock.now(), acknowledged=acknowledged)
         _, pod = find_member(action.target, snapshot, ensembles)
-        request = StopRequest(Way.VOLUME, StopOptions(acknowledged=frozenset(acknowledged)))
-        return judge_again(monitor, request, [pod], [lease])
+        return judge_stop(monitor, request, [pod], facts, [lease])
 
     await wait_until_clear(monitor, clock, [lease], read_review)
 

@@ -45,7 +45,7 @@ class SchedulingState(Struct, frozen=True):
     unscheduled_error: str | None = None
 
     def build_successor(self, pod: Pod) -> Pod:
-        """Return the pod that the scheduler gets to place. See `snapshot.successor`."""
+        """Return the pod that the scheduler gets to place. See `successor`."""
         return self.templates.build_successor(pod)
 
     def is_cordoned(self, node: Node) -> bool:
