@@ -18,7 +18,7 @@ from zktui.safety.gates.return_in_place import iter_data_losses
 from zktui.safety.gates.splits import find_final_stop
 from zktui.safety.lease.lock import LeaseLock
 from zktui.safety.model.acknowledgment import to_warning
-from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.finding import DISRUPTION_CODE, Finding, FindingLevel
 from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.safety.model.options import DEFAULT_OPTIONS
 from zktui.safety.model.review import Review
@@ -140,6 +140,7 @@ def _iter_closed_verdicts(
     """Yield the closed gates of each member, once the findings are acknowledged and the earlier members are back."""
     codes = RESTART_CODES.union(finding.code for finding in review.findings if finding.needs_acknowledgment)
     options = review.options.acknowledge(codes)
+    disruptions = review.disruptions if DISRUPTION_CODE in codes else frozenset[str]()
     ensemble = inputs[0].ensemble
     has_leader = snapshot.find_leader(ensemble) is not None
 
@@ -148,7 +149,7 @@ def _iter_closed_verdicts(
         if index and request.way.is_rollout:
             earlier = {other.pod.uid for other in inputs[:index]}
             expected = assume_recovered(snapshot, (ensemble,), earlier, keeps_nodes=True)
-        assumed = replace(request, options=options, accepted_disruptions=review.disruptions)
+        assumed = replace(request, options=options, accepted_disruptions=disruptions)
         for verdict in list_verdicts(expected, assumed, now):
             if not verdict.gate.is_open and (not index or _is_foreseeable(verdict, has_leader=has_leader)):
                 yield verdict

@@ -16,7 +16,7 @@ from zktui.core.interfaces import NoResponse, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
 from zktui.safety.gates.repairs import build_out_of_service_action
 from zktui.safety.lease.holder import OperationKind, describe_holder, format_holder
-from zktui.safety.lease.lock import LeaseLock, lease_conflict_reason
+from zktui.safety.lease.lock import LeaseLock, wait_until_free
 from zktui.safety.model.errors import LeaseDeniedError, LeaseHeldError, RunStartError
 from zktui.safety.model.finding import POWERED_OFF_CONFIRMATION
 from zktui.safety.model.object_names import LEASE_NAME, PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION
@@ -86,9 +86,8 @@ def test_describe_holder_names_user_and_operation(holder: str, snapshot) -> None
 async def test_renewed_lease_is_reported_as_held_within_seconds() -> None:
     harness = LeaseHarness(BOB_HOLDER, renewed_at=0.0)
     harness.cluster.renewing_holder = BOB_HOLDER
-    assert "bob@desk/7" in await harness.run_until_complete(
-        lease_conflict_reason(harness.cluster, harness.clock, NAMESPACE)
-    )
+    with pytest.raises(LeaseHeldError, match="bob@desk/7"):
+        await harness.run_until_complete(wait_until_free(harness.cluster, harness.clock, NAMESPACE))
     assert harness.clock.now() < 11
     with pytest.raises(LeaseHeldError, match="bob@desk/7"):
         await harness.run_until_complete(harness.make_lock().acquire())
@@ -100,7 +99,7 @@ async def test_renewed_lease_is_reported_as_held_within_seconds() -> None:
 async def test_unrenewed_lease_expires_after_duration_on_local_clock(skew: float) -> None:
     harness = LeaseHarness(BOB_HOLDER)
     harness.world.put_lease(replace(harness.lease, renewed_at=harness.world.timestamp + skew), create=False)
-    assert await harness.run_until_complete(lease_conflict_reason(harness.cluster, harness.clock, NAMESPACE)) == ""
+    await harness.run_until_complete(wait_until_free(harness.cluster, harness.clock, NAMESPACE))
     assert 40 <= harness.clock.now() < 44
     await harness.run_until_complete(harness.make_lock().acquire())
     assert (harness.lease.holder, harness.lease.transitions) == (ANN_HOLDER, 1)
@@ -214,6 +213,5 @@ async def test_missing_lease_permission_has_clear_message() -> None:
         await harness.run_until_complete(harness.make_lock().acquire())
     rejection = Rejection(403, "Forbidden", "no get for eve", 0.0)
     harness.cluster.on_read = lambda: rejection
-    assert "get leases.coordination.k8s.io" in await harness.run_until_complete(
-        lease_conflict_reason(harness.cluster, harness.clock, NAMESPACE)
-    )
+    with pytest.raises(LeaseDeniedError, match=r"get leases.coordination.k8s.io"):
+        await harness.run_until_complete(wait_until_free(harness.cluster, harness.clock, NAMESPACE))

@@ -105,6 +105,12 @@ async def test_what_holds_back_each_way(tmp_path, world, fault, expected):
     assert {way: summarize(await review(harness, way)) for way in WAYS} == expected
 
 
+async def test_disruption_blocks_the_deletion_of_a_volume(tmp_path):
+    harness = RestartHarness(tmp_path)
+    taint_for_termination(harness.world)
+    assert summarize(await review(harness, Way.VOLUME, "foreign-disruption")) == "!foreign-disruption"
+
+
 async def test_spare_and_pdb_are_shown_at_once(tmp_path):
     harness = RestartHarness(tmp_path, replicas=5, ordered=False)
     crash("zk-4")(harness.world)
