@@ -17,7 +17,6 @@ from zktui.cli.handlers.rollout_common import (
     ChangeOptions,
     build_read_error,
     build_result_fields,
-    check_obstacles,
     confirm_change,
     get_exit_code,
 )
@@ -27,10 +26,8 @@ from zktui.core.interfaces import NoResponse, Rejection
 from zktui.operations.rollout.result import RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
-from zktui.operations.summary import Obstacle, ObstacleCode
-from zktui.util.errors import BlockedError, ConnectionFailedError, NoEnsembleError, NotPermittedError, UsageError
-
-DEGRADED_OBSTACLES = (Obstacle(ObstacleCode.MEMBERS, "2 of 3 voters serve"),)
+from zktui.safety.model.options import StopOptions
+from zktui.util.errors import ConnectionFailedError, NoEnsembleError, NotPermittedError, UsageError
 
 
 def parse_args(*argv: str) -> Any:
@@ -81,7 +78,7 @@ def test_rollout_flags_build_request() -> None:
     undo = build_rollout_request(
         parse_args("rollout", "undo", "zk", "--to-revision", "2", "-y", "--dwell", "3s"), "undo"
     )
-    assert (undo.verb, undo.revision, undo.options) == ("undo", 2, ChangeOptions(yes=True, dwell=3.0))
+    assert (undo.verb, undo.revision, undo.options) == ("undo", 2, ChangeOptions(yes=True, stop=StopOptions(dwell=3.0)))
     status = build_rollout_request(parse_args("rollout", "status", "--watch=false", "--timeout", "1m"), "status")
     assert (status.verb, status.watch, status.options.timeout) == ("status", False, 60.0)
     resources = build_rollout_request(
@@ -92,17 +89,11 @@ def test_rollout_flags_build_request() -> None:
         build_rollout_request(parse_args("set-resources", "zk", "--requests", "cpu"), "set-resources")
 
 
-async def test_obstacles_block_unless_overridden_by_name() -> None:
-    assert await check_obstacles((), "zk", "") == ""
-    assert await check_obstacles(DEGRADED_OBSTACLES, "zk", "zk") == "zk"
-    with pytest.raises(BlockedError) as exc_info:
-        await check_obstacles(DEGRADED_OBSTACLES, "zk", "")
-    assert "2 of 3 voters serve" in str(exc_info.value)
-    assert "--override zk" in str(exc_info.value)
-    with pytest.raises(UsageError):
-        await check_obstacles(DEGRADED_OBSTACLES, "zk", "yes")
-    with pytest.raises(UsageError):
-        await check_obstacles((), "zk", "zk-0")
+@pytest.mark.parametrize("command", [("rollout", "restart"), ("set-resources",), ("deploy",)])
+def test_override_is_no_option(command: tuple[str, ...]) -> None:
+    with pytest.raises(SystemExit) as exc_info:
+        parse_args(*command, "--override", "zk")
+    assert exc_info.value.code == 2
 
 
 async def test_confirmation_without_terminal_requires_yes() -> None:

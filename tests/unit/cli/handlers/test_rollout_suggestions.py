@@ -68,7 +68,7 @@ async def test_resume_waits_for_the_member_that_is_late(run):
 
 
 @pytest.mark.parametrize("verb", ["resume", "undo"])
-async def test_healthy_ensemble_gets_no_override_and_keeps_other_waivers(run, verb):
+async def test_healthy_ensemble_gets_no_further_option_and_keeps_the_given_ones(run, verb):
     sim = RolloutSimulator(controller_running=False)
     _, suggested = await run(sim, "zktui rollout restart zk --yes --spare 0 --acknowledge disk-space")
     sim.controller_running = True
@@ -102,7 +102,9 @@ async def test_undo_that_check_suggests_for_a_stuck_rollout(run):
     sim = RolloutSimulator(fails_on=("zk-2", NEW_REVISION), pod_management="OrderedReady")
     await run(sim, "zktui rollout restart zk --yes")
     snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
-    assert (await run(sim, format_continue_command("undo", snapshot.statefulset, snapshot.members) + " -y"))[0] == 0
+    assert (
+        await run(sim, format_continue_command("undo", snapshot.ensemble, snapshot.members, snapshot.config) + " -y")
+    )[0] == 0
 
 
 @pytest.mark.parametrize(

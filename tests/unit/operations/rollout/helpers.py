@@ -12,13 +12,18 @@ from zktui.core.kube.unstructured import Unstructured, get_text
 from zktui.operations.rollout.deploy import DeployPlan
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.result import RolloutResult
+from zktui.operations.rollout.review import build_replacement, list_replaced_pods
 from zktui.operations.rollout.rolling_update import RollingUpdate
 from zktui.operations.rollout.service import RolloutService
+from zktui.operations.rollout.snapshot import summarize_snapshot
 from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
 from zktui.operations.summary import ProgressEvent
+from zktui.safety.model.finding import Finding
 from zktui.safety.model.options import DEFAULT_OPTIONS, StopOptions
 from zktui.safety.model.review import Review
 from zktui.safety.model.ways import Way
+from zktui.safety.review.request import StopRequest
+from zktui.safety.review.reviewer import StopReviewer
 
 TEMPLATE_PATCH: dict[str, Any] = {"spec": {"template": {"metadata": {"annotations": {"a": "b"}}}}}
 DEPLOY_SPEC = DeploySpec("default", "zk", 3)
@@ -105,6 +110,23 @@ async def plan_update(
     sim: RolloutSimulator, action: UpdateAction = UpdateAction.RESTART, options: StopOptions = DEFAULT_OPTIONS
 ) -> UpdatePlan:
     return await make_service(sim).plan_update(sim.make_ensemble(), UpdateRequest(action), options=options)
+
+
+async def review_replacement(
+    sim: RolloutSimulator, template: Unstructured | None, partition: int = 0, **fields: Any
+) -> tuple[Finding, ...]:
+    """Return the findings about a rollout of this template. `fields` are further fields of the `Replacement`."""
+    clients = sim.make_clients()
+    reviewer = StopReviewer(clients, sim.make_ensemble(), read_only=False)
+    await reviewer.read()
+    pods = list_replaced_pods(summarize_snapshot(reviewer.monitor), Way.REVISION, partition)
+    request = StopRequest(Way.REVISION, replacement=replace(build_replacement(clients, template), **fields))
+    return list_findings(await reviewer.review(request, pods))
+
+
+def list_findings(review: Review) -> tuple[Finding, ...]:
+    """Return the findings without the warning about sessions, which every simulated ensemble gets."""
+    return tuple(finding for finding in review.findings if finding.code != "session-timeout")
 
 
 async def run_restart(sim: RolloutSimulator, *acknowledged: str) -> RolloutResult:

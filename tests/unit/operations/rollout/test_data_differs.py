@@ -7,7 +7,9 @@ from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, 
 from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction
-from zktui.operations.summary import ProgressKind
+from zktui.operations.summary import (
+    ProgressKind,
+)
 from zktui.safety.model.errors import UnacknowledgedFindingError
 from zktui.safety.model.finding import FindingLevel
 
@@ -51,7 +53,7 @@ async def test_undo_only_warns():
     sim.servers["zk-2"].revision = NEW_REVISION
     sim.znodes["zk-2"] = 5
     plan = await plan_update(sim, UpdateAction.UNDO)
-    (finding,) = (finding for finding in plan.findings if finding.code == "data-differs")
+    (finding,) = (finding for finding in plan.review.findings if finding.code == "data-differs")
     assert (finding.level, finding.needs_acknowledgment) == (FindingLevel.WARN, False)
 
     result, events = await run_rollout(sim, UNDO_PATCH, rollback=True)

@@ -5,16 +5,15 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.rollout.helpers import FakeApplyClient, get_obstacle_codes
+from tests.unit.operations.rollout.helpers import FakeApplyClient, acknowledge, get_problem_codes
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.interfaces import Rejection, Success
 from zktui.core.kube.objects import VolumeClaim
 from zktui.operations.rollout.leftover_claims import check_leftover_claims
 from zktui.operations.rollout.manifest import DeploySpec, render_manifest
-from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.service import RolloutService
-from zktui.operations.summary import ObstacleCode
 from zktui.safety.model.errors import UnacknowledgedFindingError
+from zktui.safety.model.finding import PERMISSION_CODE
 
 SPEC = DeploySpec("default")
 
@@ -86,26 +85,26 @@ async def test_nothing_is_applied_until_the_loss_is_acknowledged() -> None:
     plan = await service.plan_deploy(SPEC)
 
     with pytest.raises(UnacknowledgedFindingError):
-        await service.execute_deploy(plan, "", lambda _: None, lambda _: None)
+        await service.execute_deploy(plan, lambda _: None, lambda _: None)
     assert objects.applied == []
 
-    waivers = Waivers(acknowledged=frozenset({"data-loss:default/zk-0"}))
-    await service.execute_deploy(plan, "", lambda _: None, lambda _: None, waivers=waivers)
+    plan = await service.plan_deploy(SPEC, options=acknowledge("data-loss:default/zk-0"))
+    await service.execute_deploy(plan, lambda _: None, lambda _: None)
     assert objects.applied[-1] == "StatefulSet"
 
 
 async def test_preview_only_warns() -> None:
     service, _ = make_service(Success(make_claims(0), 0.0), "statefulsets")
-    (finding,) = (await service.plan_deploy(SPEC, preview_only=True)).findings
+    (finding,) = (await service.plan_deploy(SPEC, preview_only=True)).review.findings
     assert (finding.code, finding.needs_acknowledgment) == ("data-loss:default/zk-0", False)
 
 
 async def test_existing_statefulset_gets_no_new_member_and_no_stop() -> None:
     service, _ = make_service(Success(make_claims(0), 0.0))
     plan = await service.plan_deploy(SPEC)
-    assert not [finding for finding in plan.findings if finding.needs_acknowledgment]
+    assert not [finding for finding in plan.review.findings if finding.needs_acknowledgment]
 
 
 async def test_unreadable_claims_block_a_new_ensemble() -> None:
     service, _ = make_service(Rejection(403, "Forbidden", "no", 0.0), "statefulsets")
-    assert get_obstacle_codes(await service.plan_deploy(SPEC)) == [ObstacleCode.FORBIDDEN]
+    assert get_problem_codes(await service.plan_deploy(SPEC)) == [PERMISSION_CODE]

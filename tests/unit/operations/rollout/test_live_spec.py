@@ -6,13 +6,20 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.rollout.helpers import FakeApplyClient, get_obstacle_codes, make_service_with_client
+from tests.unit.operations.rollout.helpers import (
+    FakeApplyClient,
+    get_problem_codes,
+    make_service_with_client,
+)
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.interfaces import NoResponse, Success
 from zktui.operations.rollout.deploy import DeployPlan
 from zktui.operations.rollout.live_spec import keep_live_values
 from zktui.operations.rollout.manifest import DeploySpec, render_manifest
-from zktui.operations.summary import ObstacleCode
+from zktui.operations.summary import (
+    INVALID_REQUEST_CODE,
+    READ_FAILED_CODE,
+)
 
 NO_OPTIONS = DeploySpec("default")
 VALUES = {
@@ -96,20 +103,20 @@ async def test_plan_changes_only_the_given_option() -> None:
 
 
 async def test_heap_is_judged_by_the_live_memory() -> None:
-    assert not (await plan_over(deployed_with(memory="4Gi"), heap="3G")).obstacles
+    assert not (await plan_over(deployed_with(memory="4Gi"), heap="3G")).review.problems
     too_big = await plan_over(deployed_with(memory="2Gi"), heap="3G")
-    assert get_obstacle_codes(too_big) == [ObstacleCode.INVALID_REQUEST]
+    assert get_problem_codes(too_big) == [INVALID_REQUEST_CODE]
 
 
 async def test_memory_is_judged_by_the_live_heap() -> None:
     plan = await plan_over(deployed_with(heap="3G", memory="4Gi"), memory="2Gi")
-    assert get_obstacle_codes(plan) == [ObstacleCode.INVALID_REQUEST]
+    assert get_problem_codes(plan) == [INVALID_REQUEST_CODE]
 
 
 async def test_live_heap_above_the_request_does_not_block_another_change() -> None:
-    assert not (await plan_over(deployed_with(heap="3G", memory="1Gi"), cpu="300m")).obstacles
+    assert not (await plan_over(deployed_with(heap="3G", memory="1Gi"), cpu="300m")).review.problems
 
 
 async def test_unknown_live_values_block_the_deploy() -> None:
     plan = await plan_over(NoResponse("timed out", 0.0), cpu="300m")
-    assert (get_obstacle_codes(plan), plan.results) == ([ObstacleCode.READ_FAILED], ())
+    assert (get_problem_codes(plan), plan.results) == ([READ_FAILED_CODE], ())

@@ -6,11 +6,17 @@ import shlex
 import pytest
 
 from tests.unit.core.builders import make_storage
-from tests.unit.operations.rollout.helpers import DEPLOY_SPEC, FakeApplyClient, make_service, make_service_with_client
+from tests.unit.operations.rollout.helpers import (
+    DEPLOY_SPEC,
+    FakeApplyClient,
+    make_service,
+    make_service_with_client,
+)
 from tests.unit.operations.rollout.other_writers import PRAVEGA, make_managed_simulator, owned_by
 from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator
 from zktui.cli.handlers.document import format_document
-from zktui.cli.handlers.rollout_common import check_findings, get_exit_code
+from zktui.cli.handlers.rollout_common import get_exit_code
+from zktui.cli.handlers.stop_review import present_review
 from zktui.core.advice.command_hints import ConnectionFlags, use_cluster
 from zktui.core.kube import manager_profiles as profiles
 from zktui.core.kube.held_partition import HELD_ANNOTATION
@@ -43,7 +49,7 @@ async def plan_update(sim, action):
 
 
 def get_warning(plan):
-    (finding,) = (finding for finding in plan.findings if finding.code == MANAGED_CODE)
+    (finding,) = (finding for finding in plan.review.findings if finding.code == MANAGED_CODE)
     return finding
 
 
@@ -111,12 +117,12 @@ async def test_every_update_warns_and_can_start(action, capsys):
         sim.update_revision = NEW_REVISION
     preview = build_update_preview(await plan_update(sim, action))
     command = get_warning(preview).command
-    assert (preview.can_start, preview.confirmation, preview.stops, sim.patches) == (True, "", (), [])
+    assert (preview.can_start, preview.review.problems, sim.patches) == (True, (), [])
     assert ("triggerRollingRestart" in command) is (action is UpdateAction.RESTART)
     assert bool(command) is (action in (UpdateAction.RESTART, UpdateAction.SET_RESOURCES))
     if command:
         assert f"$ {command}\n" in format_document(preview.document)
-        check_findings(preview.findings, frozenset())  # as with JSON output, which has no preview
+        present_review(preview, plan_only=False, print_json=lambda _: None)  # JSON output has no preview.
         assert f"{command}\n" in capsys.readouterr().err
 
 
@@ -148,7 +154,7 @@ async def test_unknown_operator_gets_no_command():
 async def pause(sim, should_stop=lambda: False):
     plan = await plan_update(sim, UpdateAction.PAUSE)
     assert "until you resume" not in build_update_preview(plan).summary
-    return await make_service(sim).execute_update(plan, "", lambda _: None, should_stop)
+    return await make_service(sim).execute_update(plan, lambda _: None, should_stop)
 
 
 @pytest.mark.parametrize("delay", [0, 2, PAUSE_WATCH_SECONDS - 1])
@@ -180,7 +186,7 @@ async def test_interrupted_watch_leaves_the_pause_unverified():
 )
 async def test_helm_release_is_named_only_for_a_lasting_change(metadata):
     for action, count in ((UpdateAction.SET_RESOURCES, 1), (UpdateAction.RESTART, 0), (UpdateAction.PAUSE, 0)):
-        findings = (await plan_update(make_managed_simulator(metadata), action)).findings
+        findings = (await plan_update(make_managed_simulator(metadata), action)).review.findings
         assert ["Helm release release " in f.text for f in findings if f.code == HELM_CODE] == [True] * count
 
 
@@ -191,4 +197,4 @@ def test_instance_label_alone_names_no_helm_release():
 async def test_deploy_that_replaces_members_warns():
     sim = RolloutSimulator(metadata={"labels": FLUX_LABELS})
     plan = await make_service_with_client(sim, FakeApplyClient(sim)).plan_deploy(DEPLOY_SPEC)
-    assert MANAGED_CODE in [finding.code for finding in plan.findings] and not plan.obstacles
+    assert MANAGED_CODE in [finding.code for finding in plan.review.findings] and not plan.review.problems

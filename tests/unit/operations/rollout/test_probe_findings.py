@@ -2,11 +2,10 @@
 
 import pytest
 from msgspec.structs import replace
-from zktui.operations.rollout.findings import review_replacements
 
+from tests.unit.operations.rollout.helpers import review_replacement
 from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.core.kube.objects import Container, PodSpec
-from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.safety.gates.unready_address import UNREADY_ADDRESS_CODE
 from zktui.safety.model.finding import FindingLevel
 from zktui.safety.snapshot.liveness import CHANGED_PROBE_NOTE, LOSES_REPLY_CODE, NEEDS_QUORUM_CODE
@@ -42,9 +41,8 @@ async def test_warning_says_whether_the_rollout_changes_the_probe(is_applied, ol
         sim.make_statefulset = lambda: statefulset
     else:
         template = {"spec": {"containers": [{"name": "zookeeper", "livenessProbe": {"exec": {"command": list(new)}}}]}}
-    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
 
-    findings = await review_replacements(sim.make_clients(), snapshot, partition, template=template)
+    findings = await review_replacement(sim, template, partition)
     assert {finding.code: CHANGED_PROBE_NOTE in finding.text for finding in findings} == ends_by_code
     assert all(finding.level is FindingLevel.WARN and not finding.needs_acknowledgment for finding in findings)
 
@@ -68,7 +66,6 @@ async def test_hidden_members_are_judged_as_the_rollout_leaves_them(old, new, se
     spec = PodSpec((Container("zookeeper", "zookeeper:3.9", readiness_command=old),))
     sim = RolloutSimulator(spec=spec, publishes_unready_addresses=False)
     template = {"spec": {"containers": [{"name": "zookeeper", "readinessProbe": {"exec": {"command": list(new)}}}]}}
-    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
 
-    findings = await review_replacements(sim.make_clients(), snapshot, partition, template=template, services=services)
+    findings = await review_replacement(sim, template, partition, services=tuple(services))
     assert [finding.code for finding in findings] == ([UNREADY_ADDRESS_CODE] if stops else [])

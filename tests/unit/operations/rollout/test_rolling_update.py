@@ -6,7 +6,12 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.rollout.helpers import TEMPLATE_PATCH, run_rollout
+from tests.unit.operations.rollout.helpers import (
+    TEMPLATE_PATCH,
+    get_problem_codes,
+    plan_update,
+    run_rollout,
+)
 from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator, _FakeKubeClient
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.held_partition import HELD_ANNOTATION
@@ -14,11 +19,15 @@ from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.operations.rollout.member_order import plan_order
 from zktui.operations.rollout.partition import build_hold_patch, build_release_patch
-from zktui.operations.rollout.preconditions import find_obstacles
 from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.rolling_update import RollingUpdate
+from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import READ_ATTEMPTS, read_snapshot, read_stable_snapshot
-from zktui.operations.summary import ProgressKind
+from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
+from zktui.operations.summary import (
+    ProgressKind,
+)
+from zktui.safety.model.finding import UPDATING_CODE
 from zktui.safety.model.gate import GateName
 
 
@@ -371,12 +380,17 @@ async def test_lost_lease_blocks_rollout_and_keeps_members_held() -> None:
     assert sim.lease is not None and sim.lease.holder.startswith("bob")
 
 
+async def find_problems(sim: RolloutSimulator, clients):
+    service = RolloutService(clients, read_only=False)
+    return (await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))).review.problems
+
+
 async def test_stale_lease_is_waited_for_only_once() -> None:
     """The gate has already watched the Lease for its whole duration, so acquiring it does not restart the wait."""
     sim = RolloutSimulator()
     sim.put_lease(Lease("default", "zktui-maintenance", holder="bob@desk/7 (drill 20260101-2)", duration=40))
     clients, started_at = sim.make_clients(), sim.time
-    assert not await find_obstacles(await read_snapshot(sim.make_ensemble(), clients), clients)
+    assert not await find_problems(sim, clients)
     assert 40 <= sim.time - started_at < 50
     watched_until = sim.time
     patched_at: list[float] = []
@@ -391,10 +405,10 @@ async def test_stale_lease_is_watched_again_after_it_changes() -> None:
     stale_lease = Lease("default", "zktui-maintenance", holder="bob@desk/7 (drill 20260101-2)", duration=40)
     sim.put_lease(stale_lease)
     clients = sim.make_clients()
-    assert not await find_obstacles(await read_snapshot(sim.make_ensemble(), clients), clients)
+    assert not await find_problems(sim, clients)
     sim.put_lease(stale_lease)
     started_at = sim.time
-    assert not await find_obstacles(await read_snapshot(sim.make_ensemble(), clients), clients)
+    assert not await find_problems(sim, clients)
     assert sim.time - started_at >= 40
 
 
@@ -479,22 +493,21 @@ async def test_gates_are_rechecked_before_each_eviction_retry() -> None:
     assert (result.status, sim.evicted) == (RolloutStatus.BLOCKED, ["zk-1"]), "zk-2's eviction must not be retried"
 
 
-# Obstacles
+# The review
 
 
-async def find_obstacle_codes(sim: RolloutSimulator, *, allow_open_update: bool = False) -> list[str]:
-    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
-    return [o.code for o in await find_obstacles(snapshot, sim.make_clients(), allow_open_update=allow_open_update)]
+async def find_problem_codes(sim: RolloutSimulator, action: UpdateAction = UpdateAction.RESTART) -> list[str]:
+    return get_problem_codes(await plan_update(sim, action))
 
 
-async def test_healthy_ensemble_has_no_obstacles() -> None:
-    assert await find_obstacle_codes(RolloutSimulator()) == []
+async def test_healthy_ensemble_has_no_problems() -> None:
+    assert await find_problem_codes(RolloutSimulator()) == []
 
 
-async def test_non_serving_member_is_obstacle() -> None:
+async def test_non_serving_member_is_a_stop() -> None:
     sim = RolloutSimulator()
     sim.servers["zk-1"].broken = True
-    assert set(await find_obstacle_codes(sim)) == {"members"}
+    assert await find_problem_codes(sim) == ["degraded"]
 
 
 async def test_read_stable_snapshot_retries_unreachable_member() -> None:
@@ -510,22 +523,22 @@ async def test_read_stable_snapshot_retries_unreachable_member() -> None:
     assert len(retries) == READ_ATTEMPTS - 1
 
 
-async def test_lost_quorum_is_obstacle() -> None:
+async def test_lost_quorum_is_a_stop() -> None:
     sim = RolloutSimulator()
     sim.servers["zk-1"].broken = sim.servers["zk-2"].broken = True
-    assert "quorum" in await find_obstacle_codes(sim)
+    assert "no-quorum" in await find_problem_codes(sim)
 
 
-async def test_update_in_progress_is_obstacle_unless_allowed() -> None:
+async def test_update_in_progress_stops_a_restart_but_not_a_resume() -> None:
     sim = RolloutSimulator(partition=3, update_revision=NEW_REVISION)
-    assert await find_obstacle_codes(sim) == ["update"]
-    assert await find_obstacle_codes(sim, allow_open_update=True) == []
+    assert await find_problem_codes(sim) == [UPDATING_CODE]
+    assert await find_problem_codes(sim, UpdateAction.RESUME) == []
 
 
-async def test_running_maintenance_is_obstacle() -> None:
+async def test_running_maintenance_is_a_stop() -> None:
     lease = Lease("default", "zktui-maintenance", "uid", holder="bob@desk/7 (20260101-1)", duration=40)
-    assert await find_obstacle_codes(RolloutSimulator(lease=lease, renewing_holder=lease.holder)) == ["maintenance"]
-    assert await find_obstacle_codes(RolloutSimulator(lease=lease)) == [], "an expired Lease is no obstacle"
+    assert await find_problem_codes(RolloutSimulator(lease=lease, renewing_holder=lease.holder)) == ["lease-held"]
+    assert await find_problem_codes(RolloutSimulator(lease=lease)) == [], "an expired Lease blocks nothing"
 
 
 async def test_member_replaced_during_renewed_hold_is_not_awaited_again() -> None:

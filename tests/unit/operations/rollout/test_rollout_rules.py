@@ -1,18 +1,29 @@
-"""The rules of a rollout that need no simulation, as tables: its obstacles, its order and its patches."""
+"""The rules of a rollout that need no simulation, as tables: its stops, its order and its patches."""
 
 from msgspec.structs import replace
 
 from tests.tables import for_each, row
 from tests.unit.maintenance.cases import NOW, ONE, THREE, TWO, make_case, with_weights
-from tests.unit.operations.rollout.simulator import RolloutSimulator
+from tests.unit.operations.rollout.helpers import acknowledge, get_problem_codes, plan_update
+from tests.unit.operations.rollout.simulator import RolloutSimulator, _FakeKubeClient
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.rollout import member_order, partition
-from zktui.operations.rollout.preconditions import Waivers, find_obstacles, list_resume_obstacles, obstacle_from_reply
+from zktui.operations.rollout.preconditions import (
+    build_read_stop,
+    build_resume_options,
+    check_earlier_rollout,
+    list_resume_stops,
+)
 from zktui.operations.rollout.snapshot import RolloutSnapshot
-from zktui.operations.summary import Obstacle, ObstacleCode
+from zktui.operations.summary import (
+    NOT_FOUND_CODE,
+    READ_FAILED_CODE,
+)
+from zktui.safety.model.finding import DISRUPTION_CODE, PERMISSION_CODE, UPDATING_CODE
+from zktui.safety.model.options import StopOptions
 
 
 def take_snapshot(case, **fields):
@@ -22,88 +33,95 @@ def take_snapshot(case, **fields):
 
 
 UPDATE = THREE.statefulset(update_revision="two")
-TIMED_OUT = {"error": "timed out"}
 
 
 @for_each(
     {
         "healthy ensemble has none": (THREE, []),
-        "member is being preempted": (THREE.pod("zk-0", disruption_target="Preemption"), ["disrupted"]),
-        "unread voter list hides a voter that is down": row(THREE.down("zk-0"), read=TIMED_OUT, expected=["unknown"]),
-        "unread voter list hides no outage of a single server": row(
-            ONE, read=TIMED_OUT, expected=["unknown", "outage"]
-        ),
-        "pods cannot be read": row(THREE, read=TIMED_OUT | {"failed": True}, expected=["unread"]),
-        "leader is down": (THREE.down("zk-1"), ["quorum", "members"]),
-        "voter that is down is both counted and named": (THREE.down("zk-0"), ["members", "members"]),
-        "voter has no pod": (THREE.remove("zk-2").statefulset(replicas=2), ["members"]),
-        "observer does not serve": (make_case(3, 1).report("zk-3", ServerMode.LOOKING), ["members"]),
-        "observer has no pod": (make_case(3, 1).remove("zk-3"), ["members"]),
-        "member serves but is not Ready": (THREE.pod("zk-0", ready=False), ["members"]),
+        "member is being preempted": (THREE.pod("zk-0", disruption_target="Preemption"), [DISRUPTION_CODE]),
+        "leader is down": (THREE.down("zk-1"), ["no-quorum"]),
+        "follower is down": (THREE.down("zk-0"), ["degraded"]),
+        "voter has no pod": (THREE.remove("zk-2").statefulset(replicas=2), ["degraded"]),
+        "observer does not serve": (make_case(3, 1).report("zk-3", ServerMode.LOOKING), ["degraded"]),
+        "observer has no pod": (make_case(3, 1).remove("zk-3"), ["degraded"]),
+        "member serves but is not Ready": (THREE.pod("zk-0", ready=False), ["degraded"]),
         "restart of a single server is an outage": (ONE, ["outage"]),
         "restart of one of two voters is an outage": (TWO, ["outage"]),
         "equal weights allow each restart": (with_weights(THREE, 1, 1, 1), []),
         "restart of a voter with most of the weight is an outage": (with_weights(THREE, 3, 1, 1), ["outage"]),
-        "outdated member means an unfinished update": (THREE.pod("zk-0", labels={}), ["update"]),
-        "unobserved spec means an unfinished update": (THREE.statefulset(generation=1), ["update"]),
-        "quorum is unknown without a voter list": (THREE.change(config=None), ["quorum"]),
-    },
-    read={},
+        "unfinished update is what a resume is for": (THREE.pod("zk-0", labels={"app": "zk"}), []),
+        "quorum is unknown without a voter list": (THREE.change(config=None), ["quorum-unknown"]),
+    }
 )
-async def test_obstacles(case, read, expected):
-    snapshot = take_snapshot(case, **read)
-    obstacles = await find_obstacles(snapshot, RolloutSimulator().make_clients())
-    assert [obstacle.code for obstacle in obstacles] == expected
-    assert [o.code for o in list_resume_obstacles(snapshot)] == [c for c in expected if c not in ("unread", "update")]
+def test_stops_of_a_resume(case, expected):
+    assert [stop.code for stop in list_resume_stops(take_snapshot(case))] == expected
+
+
+def test_failed_read_adds_no_option_to_a_resume():
+    assert list_resume_stops(take_snapshot(THREE.down("zk-0"), error="timed out", failed=True)) == ()
 
 
 @for_each(
     {
-        "snapshot of 10 s ago still counts": row(age=10, obstacles=2),
-        "snapshot of 11 s ago gives way to a healthy one": row(age=11, obstacles=0),
+        "no update is open": (THREE, []),
+        "outdated member means an unfinished update": (THREE.pod("zk-0", labels={}), [UPDATING_CODE]),
+        "unobserved spec means an unfinished update": (THREE.statefulset(generation=1), [UPDATING_CODE]),
     }
 )
-async def test_obstacles_are_read_again_after_a_wait(age, obstacles):
-    clients = RolloutSimulator(time=NOW + age).make_clients()
-    assert len(await find_obstacles(take_snapshot(THREE.down("zk-0")), clients)) == obstacles
+def test_earlier_rollout(case, expected):
+    assert [stop.code for stop in check_earlier_rollout(take_snapshot(case), is_paused=False)] == expected
 
 
-async def test_lease_is_the_only_obstacle_if_it_is_held_or_forbidden():
+async def test_members_are_read_after_the_wait_for_a_stale_lease():
+    sim = RolloutSimulator(lease=Lease("default", "zktui-maintenance", holder="bob", duration=40))
+    sim.hooks.append(lambda _: setattr(sim.servers["zk-0"], "broken", sim.time > NOW + 30))
+    assert get_problem_codes(await plan_update(sim)) == ["degraded"]
+
+
+async def test_held_or_forbidden_lease_is_listed_with_the_other_problems(monkeypatch):
     sim = RolloutSimulator(lease=Lease("default", "", holder="bob"), renewing_holder="bob")
-    clients, snapshot = sim.make_clients(), take_snapshot(THREE.down("zk-0"))
-    assert [obstacle.code for obstacle in await find_obstacles(snapshot, clients)] == [ObstacleCode.MAINTENANCE]
+    sim.servers["zk-0"].broken = True
+    assert get_problem_codes(await plan_update(sim)) == ["lease-held", "degraded"]
 
     async def forbid(*_):
         return Rejection(403, "Forbidden", "no", NOW)
 
-    clients.cluster.get_lease = forbid
-    assert [obstacle.code for obstacle in await find_obstacles(snapshot, clients)] == [ObstacleCode.FORBIDDEN]
+    monkeypatch.setattr(_FakeKubeClient, "get_lease", forbid)
+    assert get_problem_codes(await plan_update(sim)) == [PERMISSION_CODE, "degraded"]
 
 
 @for_each(
     {
-        "not found": (Rejection(404, "", "no", NOW), ObstacleCode.MISSING),
-        "forbidden": (Rejection(403, "", "no", NOW), ObstacleCode.FORBIDDEN),
-        "server error": (Rejection(500, "", "no", NOW), ObstacleCode.READ_FAILED),
-        "no response": (NoResponse("timed out", NOW), ObstacleCode.READ_FAILED),
+        "not found": (Rejection(404, "", "no", NOW), NOT_FOUND_CODE),
+        "forbidden": (Rejection(403, "", "no", NOW), PERMISSION_CODE),
+        "server error": (Rejection(500, "", "no", NOW), READ_FAILED_CODE),
+        "no response": (NoResponse("timed out", NOW), READ_FAILED_CODE),
     }
 )
-def test_failed_read_cannot_be_overridden(case, expected):
-    obstacle = obstacle_from_reply(case, "zk")
-    assert (obstacle.code, obstacle.is_fatal) == (expected, True)
+def test_failed_read_cannot_be_acknowledged(case, expected):
+    stop = build_read_stop(case, "zk")
+    assert (stop.code, stop.is_blocker) == (expected, True)
 
 
 @for_each(
     {
-        "no waiver adds no flag": (Waivers(), ""),
-        "each waiver adds its flag": (
-            Waivers(0, frozenset({"disk-space"}), (Obstacle(ObstacleCode.QUORUM, ""),), unattended=True),
-            "--override zk --spare 0 --acknowledge disk-space --yes",
+        "no option adds no flag": (THREE, ""),
+        "each lasting option is repeated": row(
+            THREE,
+            given=acknowledge("disk-space", "outage", spare=0, yes=True),
+            expected="--spare 0 --accept-outage --acknowledge disk-space --yes",
         ),
-    }
+        "state that has passed is not accepted again": row(
+            THREE, given=acknowledge("no-quorum", DISRUPTION_CODE, UPDATING_CODE), expected=""
+        ),
+        "present state takes the place of the earlier one": row(
+            THREE.down("zk-0"), given=acknowledge("no-quorum"), expected="--acknowledge degraded"
+        ),
+    },
+    given=StopOptions(),
 )
-def test_suggested_command_waives_only_what_the_user_has(case, expected):
-    assert " ".join(case.to_flags("zk")) == expected
+def test_suggested_command_accepts_only_what_it_needs(case, given, expected):
+    assert " ".join(build_resume_options(take_snapshot(case), given).to_flags()) == expected
 
 
 @for_each(

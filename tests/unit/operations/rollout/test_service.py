@@ -7,7 +7,7 @@ from tests.unit.core.builders import make_statefulset
 from tests.unit.operations.rollout.helpers import (
     DEPLOY_SPEC,
     FakeApplyClient,
-    get_obstacle_codes,
+    get_problem_codes,
     make_service,
     make_service_with_client,
 )
@@ -21,51 +21,63 @@ from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.result import RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
-from zktui.operations.summary import ObstacleCode, ProgressEvent
-from zktui.safety.model.errors import ConfirmationMissingError, LeaseDeniedError, ReadOnlyError, RunStartError
+from zktui.operations.summary import (
+    CONFLICT_CODE,
+    INVALID_REQUEST_CODE,
+    READ_ONLY_CODE,
+    ProgressEvent,
+)
+from zktui.safety.model.errors import (
+    LeaseDeniedError,
+    ReadOnlyError,
+    RunStartError,
+    UnacknowledgedFindingError,
+)
+from zktui.safety.model.finding import UPDATE_HELD_CODE
 
 
 async def test_restart_is_planned_without_changes_and_then_executed() -> None:
     sim = RolloutSimulator()
     service = make_service(sim)
     plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))
-    assert (plan.confirmation, plan.obstacles, sim.patches) == ("", (), [])
+    assert (plan.review.is_clear, sim.patches) == (True, [])
     assert "zk-2, zk-1, zk-0" in plan.order
-    result = await service.execute_update(plan, "", lambda _: None)
+    result = await service.execute_update(plan, lambda _: None)
     assert (result.status, sim.recreated) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])
 
 
-async def test_down_member_requires_typed_confirmation() -> None:
+async def test_down_member_must_be_acknowledged() -> None:
     sim = RolloutSimulator()
     sim.servers["zk-0"].broken = True
     service = make_service(sim)
     plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))
-    assert (plan.confirmation, plan.fatal_obstacle) == ("zk", None)
-    with pytest.raises(ConfirmationMissingError):
-        await service.execute_update(plan, "", lambda _: None)
+    assert (plan.review.missing_codes, plan.review.blockers) == (("degraded",), ())
+    with pytest.raises(UnacknowledgedFindingError):
+        await service.execute_update(plan, lambda _: None)
     assert sim.patches == []
 
 
 @pytest.mark.parametrize(
     ("update", "code"),
     [
-        (UpdateRequest(UpdateAction.RESUME), ObstacleCode.NO_CHANGE),
-        (UpdateRequest(UpdateAction.UNDO, revision=2), ObstacleCode.NO_CHANGE),
-        (UpdateRequest(UpdateAction.UNDO, revision=9), ObstacleCode.CONFLICT),
-        (UpdateRequest(UpdateAction.SET_RESOURCES), ObstacleCode.INVALID_REQUEST),
+        (UpdateRequest(UpdateAction.RESUME), None),
+        (UpdateRequest(UpdateAction.UNDO, revision=2), None),
+        (UpdateRequest(UpdateAction.UNDO, revision=9), CONFLICT_CODE),
+        (UpdateRequest(UpdateAction.SET_RESOURCES), INVALID_REQUEST_CODE),
         (
             UpdateRequest(UpdateAction.SET_RESOURCES, resources=ResourceRequirements({"cpu": "300m"})),
-            ObstacleCode.INVALID_REQUEST,
+            INVALID_REQUEST_CODE,
         ),
     ],
 )
-async def test_no_op_or_invalid_update_has_fatal_obstacle(update: UpdateRequest, code: ObstacleCode) -> None:
+async def test_no_op_or_invalid_update_does_not_start(update: UpdateRequest, code: str | None) -> None:
     sim = RolloutSimulator()
     service = make_service(sim)
     plan = await service.plan_update(sim.make_ensemble(), update)
-    assert (get_obstacle_codes(plan), plan.fatal_obstacle is not None) == ([code], True)
+    assert [blocker.code for blocker in plan.review.blockers] == ([code] if code else [])
+    assert bool(plan.no_change_reason) is (code is None)
     with pytest.raises(RunStartError):
-        await service.execute_update(plan, plan.confirmation, lambda _: None)
+        await service.execute_update(plan, lambda _: None)
     assert sim.patches == []
 
 
@@ -73,10 +85,10 @@ async def test_held_update_blocks_restart_but_allows_resume() -> None:
     sim = RolloutSimulator(partition=3, annotations={HELD_ANNOTATION: "0"})
     service = make_service(sim)
     plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))
-    assert get_obstacle_codes(plan) == [ObstacleCode.HELD]
-    assert get_obstacle_codes(await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESUME))) == []
+    assert get_problem_codes(plan) == [UPDATE_HELD_CODE]
+    assert get_problem_codes(await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESUME))) == []
     plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.PAUSE))
-    assert get_obstacle_codes(plan) == [ObstacleCode.NO_CHANGE]
+    assert "already paused" in plan.no_change_reason
 
 
 async def test_pause_does_not_wait_for_members() -> None:
@@ -86,7 +98,7 @@ async def test_pause_does_not_wait_for_members() -> None:
         server.broken = True
     service = make_service(sim)
     plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.PAUSE))
-    result = await service.execute_update(plan, plan.confirmation, lambda _: None)
+    result = await service.execute_update(plan, lambda _: None)
     assert (result.status, sim.partition, sim.time) == (RolloutStatus.DONE, 3, started_at)
 
 
@@ -94,9 +106,9 @@ async def test_read_only_mode_plans_but_does_not_execute() -> None:
     sim = RolloutSimulator()
     service = make_service(sim, read_only=True)
     plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))
-    assert (get_obstacle_codes(plan), bool(plan.patch)) == ([ObstacleCode.READ_ONLY], True)
+    assert (get_problem_codes(plan), bool(plan.patch)) == ([READ_ONLY_CODE], True)
     with pytest.raises(ReadOnlyError):
-        await service.execute_update(plan, plan.confirmation, lambda _: None)
+        await service.execute_update(plan, lambda _: None)
     assert sim.patches == []
 
 
@@ -107,10 +119,10 @@ async def test_deploy_with_changed_template_replaces_members_one_by_one() -> Non
     sim = RolloutSimulator()
     service = make_service_with_client(sim, client := FakeApplyClient(sim))
     plan = await service.plan_deploy(DEPLOY_SPEC)
-    assert (plan.replaces_members, plan.obstacles, plan.change_count, client.applied) == (True, (), 5, [])
+    assert (plan.replaces_members, plan.review.problems, plan.change_count, client.applied) == (True, (), 5, [])
     events: list[ProgressEvent] = []
     applied: list[str] = []
-    result = await service.execute_deploy(plan, "", lambda o: applied.append(o.summary), events.append)
+    result = await service.execute_deploy(plan, lambda o: applied.append(o.summary), events.append)
     assert result.rollout is not None and result.rollout.replaced == ("zk-2", "zk-1", "zk-0")
     assert applied[-1] == "statefulset.apps/zk configured"
     assert sim.patches[0]["spec"]["updateStrategy"]["rollingUpdate"] == {"partition": 3}, (
@@ -132,9 +144,9 @@ async def test_deploy_shows_each_warning_of_the_api_server_once() -> None:
     service = make_service_with_client(sim, WarningApplyClient(sim))
     plan = await service.plan_deploy(DEPLOY_SPEC)
     preview, events = build_deploy_preview(plan), []
-    assert preview.can_start and not preview.stops
-    result = await service.execute_deploy(plan, "", lambda _: None, events.append)
-    shown = [item.text for item in (*preview.findings, *events) if "service/zk-hs" in item.text]
+    assert preview.can_start and not preview.review.problems
+    result = await service.execute_deploy(plan, lambda _: None, events.append)
+    shown = [item.text for item in (*preview.review.findings, *events) if "service/zk-hs" in item.text]
     assert [text.rpartition(": ")[2] for text in shown] == ["always", "in the dry run", "in the apply"]
     assert "service/zk-cs" in shown[0] and sum("in the apply" in event.text for event in events) == 1
     warnings = [to_json(applied)["warnings"] for applied in result.results]
@@ -144,7 +156,7 @@ async def test_deploy_shows_each_warning_of_the_api_server_once() -> None:
 async def test_rejected_apply_leaves_members_held() -> None:
     sim = RolloutSimulator()
     service = make_service_with_client(sim, client := FakeApplyClient(sim, rejected_resource="configmaps"))
-    result = await service.execute_deploy(await service.plan_deploy(DEPLOY_SPEC), "", lambda _: None, lambda _: None)
+    result = await service.execute_deploy(await service.plan_deploy(DEPLOY_SPEC), lambda _: None, lambda _: None)
     assert result.rejected is not None and result.rejected.title == "configmap/zk-scripts"
     assert "StatefulSet" not in client.applied
     assert (sim.partition, sim.recreated) == (3, [])
@@ -154,7 +166,7 @@ async def test_deploy_can_be_stopped_between_applies() -> None:
     sim = RolloutSimulator()
     service = make_service_with_client(sim, client := FakeApplyClient(sim, "statefulsets"))
     plan = await service.plan_deploy(DEPLOY_SPEC)
-    result = await service.execute_deploy(plan, "", lambda _: None, lambda _: None, lambda: len(client.applied) == 2)
+    result = await service.execute_deploy(plan, lambda _: None, lambda _: None, lambda: len(client.applied) == 2)
     assert (result.stopped, len(result.results), result.snapshot) == (True, 2, None)
 
 
@@ -164,7 +176,7 @@ async def test_deploy_applies_nothing_without_lease() -> None:
     plan = await service.plan_deploy(DEPLOY_SPEC)
     sim.lease_rejection = Rejection(403, "Forbidden", "no leases", 0.0)
     with pytest.raises(LeaseDeniedError):
-        await service.execute_deploy(plan, "", lambda _: None, lambda _: None)
+        await service.execute_deploy(plan, lambda _: None, lambda _: None)
     assert (client.applied, sim.patches) == ([], [])
 
 
@@ -173,5 +185,5 @@ def test_deploy_cannot_resize_existing_ensemble() -> None:
     assert find_size_conflict(DeploySpec("default", members=3), None) is None
     assert find_size_conflict(DeploySpec("default"), existing) is None
     assert find_size_conflict(DeploySpec("default", members=5), existing) is None
-    obstacle = find_size_conflict(DeploySpec("default", members=3), existing)
-    assert obstacle is not None and obstacle.is_fatal and "has 5 members, not 3" in obstacle.text
+    stop = find_size_conflict(DeploySpec("default", members=3), existing)
+    assert stop is not None and stop.is_blocker and "has 5 members, not 3" in stop.text

@@ -2,39 +2,47 @@
 
 import pytest
 from msgspec.structs import replace
-from zktui.operations.rollout.findings import review_replacements
 
 from tests.unit.core.builders import make_statefulset, make_storage
 from tests.unit.operations.rollout.helpers import (
     DATA_LOSS_CODE,
     UNDO_PATCH,
+    get_problem_codes,
+    list_findings,
     make_stuck_rollout,
     plan_update,
+    review_replacement,
     run_restart,
     run_rollout,
 )
-from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator
+from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator, make_node
 from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.rollout_common import get_exit_code
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.held_partition import HELD_ANNOTATION
-from zktui.core.kube.objects import Container, Node, PodSpec, Taint
+from zktui.core.kube.objects import Container, PodSpec, Taint
 from zktui.core.kube.required_objects import RequiredObject
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.quorum_reason import QuorumCause, QuorumReason
 from zktui.core.zookeeper.types import MemberStorage
 from zktui.operations.rollout.documents import build_rollout_result, build_update_preview
 from zktui.operations.rollout.member_order import describe_quorum
-from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.revisions import Revision, is_rollback
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
-from zktui.operations.summary import ObstacleCode, ProgressKind
+from zktui.operations.summary import (
+    ProgressKind,
+)
 from zktui.safety.model.errors import RunStartError, UnacknowledgedFindingError
-from zktui.safety.model.finding import Finding, FindingLevel
+from zktui.safety.model.finding import (
+    DISRUPTION_CODE,
+    Finding,
+    FindingLevel,
+)
 from zktui.safety.model.gate import GateName
+from zktui.safety.model.options import StopOptions
 from zktui.safety.snapshot import restart_facts
 
 pytestmark = pytest.mark.slow
@@ -47,7 +55,7 @@ SPEC_WITHOUT_VOLUME = PodSpec(containers=(Container("zookeeper", "zookeeper:3.9"
 async def test_five_voters_keep_one_spare_by_default(spare: int | None, partitions: list[int]) -> None:
     sim = RolloutSimulator(replicas=5)
     sim.servers["zk-0"].broken = True
-    result, _ = await run_rollout(sim, waivers=Waivers(spare=spare))
+    result, _ = await run_rollout(sim, options=StopOptions(spare=spare))
     assert sim.partitions == partitions
     assert ("--spare 0" in result.message) is (spare is None)
     assert ("controller" in result.message and "zk-0" in result.message) is (spare == 0)
@@ -59,10 +67,10 @@ async def test_stop_reverts_release_that_controller_has_not_acted_on() -> None:
     assert (result.status, sim.partitions) == (RolloutStatus.STOPPED, [3, 2, 3])
 
 
-async def test_override_does_not_waive_spare_voter() -> None:
+async def test_acknowledged_degradation_does_not_waive_spare_voter() -> None:
     sim = RolloutSimulator(replicas=5)
     sim.servers["zk-0"].broken = True
-    result = await run_restart(sim)
+    result = await run_restart(sim, "degraded")
     assert (result.status, sim.partitions) == (RolloutStatus.BLOCKED, [5])
 
 
@@ -74,20 +82,20 @@ async def test_unsynced_follower_blocks_rollout() -> None:
     assert result.cause is AbortCause.TIMEOUT and "sync" in result.message
 
 
-async def test_foreign_disruption_blocks_rollout_unless_overridden() -> None:
-    nodes = (Node("node-1", "uid", taints=(Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule"),)),)
+async def test_foreign_disruption_blocks_rollout_unless_acknowledged() -> None:
+    nodes = {"node-1": make_node("node-1", taints=(Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule"),))}
     result, _ = await run_rollout(RolloutSimulator(nodes=nodes))
     assert (result.status, result.replaced) == (RolloutStatus.BLOCKED, ())
     assert GateName.ALONE.label in result.message and "node-1" in result.message
     plan = await plan_update(RolloutSimulator(nodes=nodes))
-    assert [obstacle.code for obstacle in plan.obstacles] == [ObstacleCode.DISRUPTED]
-    assert (await run_restart(RolloutSimulator(nodes=nodes))).status is RolloutStatus.DONE
+    assert get_problem_codes(plan) == [DISRUPTION_CODE]
+    assert (await run_restart(RolloutSimulator(nodes=nodes), DISRUPTION_CODE)).status is RolloutStatus.DONE
 
 
 async def test_member_failing_on_new_template_blocks_rollout() -> None:
     sim = RolloutSimulator(replicas=5, partition=4, annotations={HELD_ANNOTATION: "0"}, update_revision=NEW_REVISION)
     sim.servers["zk-4"].revision, sim.servers["zk-4"].broken = NEW_REVISION, True
-    result, _ = await run_rollout(sim, None, waivers=Waivers(spare=0))
+    result, _ = await run_rollout(sim, None, options=StopOptions(spare=0))
     assert (result.status, sim.partitions) == (RolloutStatus.BLOCKED, [5])
     assert GateName.SETTLED.label in result.message and "zk-4" in result.message
 
@@ -133,7 +141,7 @@ async def test_failed_undo_repairs_once_and_does_not_recommend_undo() -> None:
     text = format_document(build_rollout_result(result, "zk", "").document)
     assert "rollout resume" in text and "undo" not in text
     assert (await plan_update(sim, UpdateAction.RESUME)).rollback, "resuming an undo is still a rollback"
-    assert "undo" not in " ".join(obstacle.hint for obstacle in (await plan_update(sim)).obstacles)
+    assert "undo" not in " ".join(problem.remedy for problem in (await plan_update(sim)).review.problems)
 
 
 def test_update_to_reused_revision_is_rollback() -> None:
@@ -147,9 +155,9 @@ async def test_standalone_member_is_restarted_only_with_data_loss_code(strategy:
     sim = RolloutSimulator(strategy)
     sim.servers["zk-0"].standalone = True
     with pytest.raises(UnacknowledgedFindingError, match="standalone"):
-        await run_restart(sim, "data-loss:default/zk-1")
+        await run_restart(sim, "degraded", "data-loss:default/zk-1")
     assert sim.patches == []
-    result = await run_restart(sim, DATA_LOSS_CODE)
+    result = await run_restart(sim, "degraded", DATA_LOSS_CODE)
     assert (result.status, sim.recreated[0], result.min_serving) == (RolloutStatus.DONE, "zk-0", 2)
 
 
@@ -161,12 +169,12 @@ async def test_data_loss_missed_by_review_blocks_rollout() -> None:
     assert f"--acknowledge {DATA_LOSS_CODE}" in result.message
 
 
-async def test_override_accepts_single_server_outage_but_not_data_loss() -> None:
-    assert (await run_restart(RolloutSimulator(replicas=1))).replaced == ("zk-0",)
+async def test_accepted_outage_of_a_single_server_is_no_accepted_data_loss() -> None:
+    assert (await run_restart(RolloutSimulator(replicas=1), "outage")).replaced == ("zk-0",)
     sim = RolloutSimulator(replicas=1, spec=SPEC_WITHOUT_VOLUME)
     with pytest.raises(UnacknowledgedFindingError, match="zk-0"):
-        await run_restart(sim)
-    assert (await run_restart(sim, DATA_LOSS_CODE)).replaced == ("zk-0",)
+        await run_restart(sim, "outage")
+    assert (await run_restart(sim, "outage", DATA_LOSS_CODE)).replaced == ("zk-0",)
 
 
 @pytest.mark.parametrize(("acknowledged", "exit_code"), [((), 1), ((DATA_LOSS_CODE,), 0)])
@@ -175,7 +183,7 @@ async def test_single_server_restarting_with_lower_zxid_is_data_loss(
 ) -> None:
     sim = RolloutSimulator(replicas=1)
     sim.hooks.append(lambda s: setattr(s, "zxid_counter", 0) if s.recreated else None)
-    result = await run_restart(sim, *acknowledged)
+    result = await run_restart(sim, "outage", *acknowledged)
     assert (get_exit_code(result), result.cause) == (exit_code, None if acknowledged else AbortCause.DATA_LOSS)
 
 
@@ -193,24 +201,20 @@ async def test_expired_certificate_needs_its_own_code(monkeypatch: pytest.Monkey
 
     monkeypatch.setattr(restart_facts, "check_containers", report_expiry)
     sim = RolloutSimulator()
-    service = RolloutService(sim.make_clients(), read_only=False)
-    plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))
     with pytest.raises(UnacknowledgedFindingError, match="expired"):
-        await service.execute_update(plan, plan.confirmation, lambda _: None)
+        await run_restart(sim)
     assert sim.patches == []
-    waivers = Waivers(acknowledged=frozenset({"expired-certificate"}))
-    result = await service.execute_update(plan, plan.confirmation, lambda _: None, waivers=waivers)
-    assert result.status is RolloutStatus.DONE
+    assert (await run_restart(sim, "expired-certificate")).status is RolloutStatus.DONE
 
 
-async def test_override_does_not_bypass_failed_pod_list(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_no_acknowledgment_bypasses_failed_pod_list(monkeypatch: pytest.MonkeyPatch) -> None:
     async def time_out(*_: object, **__: object) -> NoResponse:
         return NoResponse("timed out", 0.0)
 
     sim = RolloutSimulator()
     monkeypatch.setattr(type(sim.make_clients().cluster), "list_pods", time_out)
     with pytest.raises(RunStartError, match="timed out"):
-        await run_restart(sim)
+        await run_restart(sim, "quorum-unknown", "pods-unknown")
     assert sim.patches == []
 
 
@@ -244,7 +248,7 @@ async def test_disk_that_fills_up_holds_the_next_member() -> None:
 
 async def test_disk_space_does_not_stop_an_undo() -> None:
     sim = RolloutSimulator(storage={"zk-0": make_storage(70)})
-    (warning,) = (await plan_update(sim, UpdateAction.UNDO)).findings
+    (warning,) = list_findings((await plan_update(sim, UpdateAction.UNDO)).review)
     assert (warning.level, warning.code, warning.needs_acknowledgment) == (FindingLevel.WARN, "disk-space", False)
     result, _ = await run_rollout(sim, rollback=True)
     assert result.status is RolloutStatus.DONE
@@ -259,23 +263,28 @@ async def test_missing_object_holds_a_restart_but_not_an_undo() -> None:
     with pytest.raises(UnacknowledgedFindingError, match="ConfigMap scripts does not exist"):
         await run_restart(sim)
     assert (await run_rollout(make_needy_rollout()))[0].cause is AbortCause.TIMEOUT
-    assert (await plan_update(sim, UpdateAction.UNDO)).findings == (), "the restored template does not need it"
+    assert list_findings((await plan_update(sim, UpdateAction.UNDO)).review) == (), (
+        "the restored template does not need it"
+    )
     assert (await run_rollout(sim, rollback=True))[0].status is RolloutStatus.DONE
 
 
 @pytest.mark.parametrize(("applied", "codes"), [((), ["missing-dependency"]), ((SCRIPTS,), [])])
 async def test_object_that_comes_with_the_new_template_is_not_missing(applied, codes) -> None:
-    sim, template = make_needy_rollout(), {"spec": {"volumes": [{"configMap": {"name": SCRIPTS.name}}]}}
-    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
-    findings = await review_replacements(sim.make_clients(), snapshot, 0, template=template, applied=applied)
+    sim = make_needy_rollout()
+    container = {"name": "zookeeper", "volumeMounts": [{"name": "scripts", "mountPath": "/scripts"}]}
+    volume = {"name": "scripts", "configMap": {"name": SCRIPTS.name}}
+    template = {"spec": {"containers": [container], "volumes": [volume]}}
+    findings = await review_replacement(sim, template, applied=frozenset(applied))
     assert [finding.code for finding in findings] == codes
 
 
 async def test_missing_exec_permission_is_a_note() -> None:
     sim = RolloutSimulator(storage={f"zk-{n}": MemberStorage(0, error="forbidden", denied=True) for n in range(3)})
     plan = await plan_update(sim)
-    assert [(f.level, f.code) for f in plan.findings] == [(FindingLevel.INFO, "storage-unchecked")]
-    assert "warning" not in format_document(build_update_preview(plan).document)
+    assert [(f.level, f.code) for f in list_findings(plan.review)] == [(FindingLevel.INFO, "storage-unchecked")]
+    without_sessions = replace(plan, review=replace(plan.review, findings=list_findings(plan.review)))
+    assert "warning" not in format_document(build_update_preview(without_sessions).document)
 
 
 @pytest.mark.parametrize(("refuses_new", "stops"), [(True, ["pod-rejected"]), (False, [])])
@@ -288,5 +297,5 @@ async def test_rollout_is_judged_by_the_admission_of_its_new_template(refuses_ne
     sim.refuse_pod = refuse_pod
     service = RolloutService(sim.make_clients(), read_only=False)
     plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))
-    assert [finding.code for finding in plan.findings if finding.needs_acknowledgment] == stops
+    assert [finding.code for finding in plan.review.findings if finding.needs_acknowledgment] == stops
     assert sim.patches == []

@@ -7,7 +7,8 @@ from msgspec.structs import replace
 
 from tests.unit.operations.rollout.helpers import (
     FakeApplyClient,
-    get_obstacle_codes,
+    acknowledge,
+    get_problem_codes,
     make_service,
     make_service_with_client,
     plan_update,
@@ -18,13 +19,12 @@ from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.kube.objects import Container, PodSpec
 from zktui.operations.rollout.documents import build_rollout_result
 from zktui.operations.rollout.manifest import DeploySpec
-from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction
-from zktui.operations.summary import ObstacleCode
 from zktui.safety.model.errors import RunStartError
+from zktui.safety.model.options import StopOptions
 
-ALL_WAIVERS = Waivers(spare=0, acknowledged=frozenset({"split-possible", "two-leaders", "voter-list-assumed"}))
+ACCEPT_ALL = acknowledge("split-possible", "two-leaders", "voter-list-assumed", "outage", "no-quorum", spare=0)
 
 
 def declare(size):
@@ -60,10 +60,10 @@ def make_paused_growth(size, strategy="RollingUpdate"):
 @pytest.mark.parametrize("action", [UpdateAction.RESUME, UpdateAction.RESTART])
 async def test_review_refuses_two_more_voters(action):
     sim = make_paused_growth(5)
-    plan = await plan_update(sim, action)
-    assert get_obstacle_codes(plan) == [ObstacleCode.SPLIT]
+    plan = await plan_update(sim, action, ACCEPT_ALL)
+    assert get_problem_codes(plan) == ["split-possible"]
     with pytest.raises(RunStartError):
-        await make_service(sim).execute_update(plan, "zk", lambda _: None, waivers=ALL_WAIVERS)
+        await make_service(sim).execute_update(plan, lambda _: None)
     assert sim.patches == []
 
 
@@ -76,22 +76,22 @@ async def test_deploy_refuses_to_list_two_more_voters():
 
     sim = ResizedSimulator(replicas=5, list_sizes={OLD_REVISION: 3})
     plan = await make_service_with_client(sim, ApplyClient(sim)).plan_deploy(DeploySpec("default", "zk"))
-    assert get_obstacle_codes(plan) == [ObstacleCode.SPLIT]
+    assert get_problem_codes(plan) == ["split-possible"]
 
 
 @pytest.mark.parametrize("strategy", ["RollingUpdate", "OnDelete"])
 @pytest.mark.parametrize("rollback", [False, True])
 async def test_no_member_is_released_for_a_split_that_the_review_did_not_see(strategy, rollback):
     sim = make_paused_growth(5, strategy)
-    result, _ = await run_rollout(sim, None, waivers=ALL_WAIVERS, rollback=rollback)
+    result, _ = await run_rollout(sim, None, options=ACCEPT_ALL, rollback=rollback)
     assert (result.status, result.cause, sim.recreated) == (RolloutStatus.BLOCKED, AbortCause.SPLIT_POSSIBLE, [])
     assert "rollout resume" not in repr(build_rollout_result(result, "zk", "default"))
 
 
 async def test_one_more_voter_is_rolled_out():
     sim = make_paused_growth(4)
-    plan = await plan_update(sim, UpdateAction.RESUME)
-    result = await make_service(sim).execute_update(plan, "", lambda _: None, dwell=0)
+    plan = await plan_update(sim, UpdateAction.RESUME, StopOptions(dwell=0))
+    result = await make_service(sim).execute_update(plan, lambda _: None)
     assert (result.status, sim.recreated) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])
 
 
@@ -101,11 +101,11 @@ async def test_second_leader_ends_the_rollout(rollback):
         sim.second_leader = next(iter(sim.recreated), "")
 
     sim = RolloutSimulator(leader="zk-0", hooks=[promote_first_recreated_member])
-    result, events = await run_rollout(sim, waivers=ALL_WAIVERS, rollback=rollback)
+    result, events = await run_rollout(sim, options=ACCEPT_ALL, rollback=rollback)
     assert (result.status, result.cause, sim.recreated) == (RolloutStatus.FAILED, AbortCause.TWO_LEADERS, ["zk-2"])
     assert not any("in sync" in event.text for event in events)
     assert "rollout resume" not in repr(build_rollout_result(result, "zk", "default"))
-    assert get_obstacle_codes(await plan_update(sim, UpdateAction.RESUME)) == [ObstacleCode.SPLIT]
+    assert get_problem_codes(await plan_update(sim, UpdateAction.RESUME)) == ["two-leaders"]
 
 
 async def test_second_leader_takes_back_the_release_of_a_member():

@@ -8,8 +8,8 @@ from tests.unit.operations.rollout.helpers import (
     DEPLOY_SPEC,
     TEMPLATE_PATCH,
     FakeApplyClient,
-    make_service,
     make_service_with_client,
+    plan_update,
     run_rollout,
 )
 from tests.unit.operations.rollout.other_writers import add_annotation, interfere, remove_partition, revert_template
@@ -21,8 +21,9 @@ from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.operations.rollout.documents import build_rollout_result
 from zktui.operations.rollout.result import RolloutStatus
 from zktui.operations.rollout.takeover import UNCHECKED_WARNING, ChangeOutcome
-from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
-from zktui.operations.summary import ProgressKind
+from zktui.operations.summary import (
+    ProgressKind,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -188,14 +189,14 @@ async def test_deploy_notices_reset_right_after_its_apply(change, restarted):
 
     sim = RolloutSimulator()
     service = make_service_with_client(sim, ReconciledClient(sim))
-    result = await service.execute_deploy(await service.plan_deploy(DEPLOY_SPEC), "", lambda _: None, lambda _: None)
+    result = await service.execute_deploy(await service.plan_deploy(DEPLOY_SPEC), lambda _: None, lambda _: None)
     assert result.rollout is not None and result.rollout.takeover is not None
     assert result.rollout.takeover.unchecked == restarted == tuple(sim.recreated)
 
 
 async def test_annotation_that_outlasted_a_reset_does_not_block_restart():
     sim = RolloutSimulator(partition=None, annotations={HELD_ANNOTATION: "none"})
-    assert not (await make_service(sim).plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))).obstacles
+    assert not (await plan_update(sim)).review.problems
 
 
 async def test_json_output_still_warns_at_once(capsys):

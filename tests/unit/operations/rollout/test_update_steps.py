@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from tests.tables import for_each, row
 from tests.unit.core.builders import make_storage
-from tests.unit.operations.rollout.helpers import UNDO_PATCH, make_stuck_rollout, run_restart, run_rollout
+from tests.unit.operations.rollout.helpers import UNDO_PATCH, acknowledge, make_stuck_rollout, run_restart, run_rollout
 from tests.unit.operations.rollout.other_writers import add_annotation, interfere, remove_partition, revert_template
 from tests.unit.operations.rollout.simulator import (
     NEW_REVISION,
@@ -20,11 +20,17 @@ from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.held_partition import HELD_ANNOTATION
 from zktui.core.zookeeper.types import ServerMode, Zxid
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus
-from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.result import AbortCause, RolloutStatus
 from zktui.operations.rollout.rolling_update import RollingUpdate
 from zktui.operations.rollout.takeover import ChangeOutcome
-from zktui.operations.summary import Obstacle, ObstacleCode, ProgressKind
+from zktui.operations.summary import (
+    ProgressKind,
+)
+from zktui.safety.model.finding import UPDATE_HELD_CODE
+from zktui.safety.model.options import StopOptions
+from zktui.safety.model.review import Review
+
+SHORT_DWELL = Review(StopOptions(dwell=2.0))
 
 
 def reject(code, **fields):
@@ -166,13 +172,14 @@ async def test_stabilization_period_extends_the_timeout_only_of_a_member_that_is
 
 @for_each(
     {
-        "overridden outage lets a single server restart": (ObstacleCode.OUTAGE, RolloutStatus.DONE),
-        "overridden member obstacle allows no outage": (ObstacleCode.MEMBERS, RolloutStatus.BLOCKED),
+        "accepted outage lets a single server restart": ("outage", RolloutStatus.DONE),
+        "acknowledged degradation allows no outage": ("degraded", RolloutStatus.BLOCKED),
+        "acknowledged lack of a quorum allows no outage": ("no-quorum", RolloutStatus.BLOCKED),
     }
 )
-async def test_only_an_overridden_outage_is_accepted(case, expected):
-    waivers = Waivers(overridden=(Obstacle(case, ""), Obstacle(ObstacleCode.HELD, "")))
-    result, _ = await run_rollout(RolloutSimulator(replicas=1), dwell=2.0, waivers=waivers)
+async def test_outage_needs_its_own_option(case, expected):
+    options = acknowledge(case, UPDATE_HELD_CODE)
+    result, _ = await run_rollout(RolloutSimulator(replicas=1), dwell=2.0, options=options)
     assert result.status is expected
 
 
@@ -296,7 +303,7 @@ async def test_unreadable_statefulset_after_a_release_is_no_takeover(monkeypatch
 
 async def test_failed_read_after_a_member_has_rejoined_does_not_end_the_rollout(monkeypatch):
     sim, list_pods, events = RolloutSimulator(), _FakeKubeClient.list_pods, []
-    update = RollingUpdate(sim.make_ensemble(), sim.make_clients(), events.append, timeout=10.0, dwell=2.0)
+    update = RollingUpdate(sim.make_ensemble(), sim.make_clients(), events.append, timeout=10.0, review=SHORT_DWELL)
 
     async def fail_after_the_first(*args, **kwargs):
         has_rejoined = any(event.text.startswith("zk-2 rejoined") for event in events)
@@ -370,7 +377,7 @@ async def test_template_on_which_a_member_fails_reaches_no_healthy_member(broken
     sim.servers["zk-4"].revision = NEW_REVISION
     for name in broken:
         break_member(sim, name)
-    await run_rollout(sim, None, dwell=0.0, waivers=Waivers(spare=0), should_stop=lambda: sim.time >= 1005)
+    await run_rollout(sim, None, dwell=0.0, options=StopOptions(spare=0), should_stop=lambda: sim.time >= 1005)
     assert sim.partitions == partitions
 
 
@@ -383,7 +390,7 @@ async def test_data_is_compared_with_the_successor_and_not_with_the_terminating_
 
     monkeypatch.setattr(_FakeMemberClient, "poll", serve_while_terminating)
     once(sim, lambda: sim.recreated, lambda: setattr(sim, "zxid_counter", 1))
-    assert (await run_restart(sim)).cause is AbortCause.DATA_LOSS
+    assert (await run_restart(sim, "outage")).cause is AbortCause.DATA_LOSS
 
 
 async def run_after_deploy(sim, **options):
@@ -392,9 +399,9 @@ async def run_after_deploy(sim, **options):
     sim.apply_patch({"spec": {"template": {"new": "template"}}})
     sim.patches.clear()
     applied = ApplyResult("", {}, next(iter(ApplyStatus)), before=before, after=sim.make_document())
-    return await RollingUpdate(sim.make_ensemble(), sim.make_clients(), lambda _: None, dwell=2.0, **options).run(
-        None, applied
-    )
+    return await RollingUpdate(
+        sim.make_ensemble(), sim.make_clients(), lambda _: None, review=SHORT_DWELL, **options
+    ).run(None, applied)
 
 
 async def test_deploy_that_did_not_hold_the_update_is_held_first():

@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.core.builders import make_config
+from tests.unit.operations.rollout.helpers import get_problem_codes, plan_update
 from tests.unit.operations.rollout.simulator import RolloutSimulator
-from zktui.operations.rollout.preconditions import find_obstacles
-from zktui.operations.rollout.snapshot import read_snapshot
 
 
 @pytest.mark.parametrize(
@@ -15,12 +15,13 @@ from zktui.operations.rollout.snapshot import read_snapshot
         ((3, 2, 2), []),
     ],
 )
-async def test_member_required_for_weighted_quorum_is_obstacle(weights: tuple[int, ...], members: list[str]) -> None:
-    sim = RolloutSimulator()
-    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
-    assert snapshot.config is not None
-    pairs = zip(snapshot.config.servers, weights, strict=True)
-    weighted = replace(snapshot.config, servers=tuple(replace(s, group=1, weight=w) for s, w in pairs))
-    obstacles = await find_obstacles(replace(snapshot, config=weighted), sim.make_clients())
-    assert [o.code for o in obstacles] == ["outage"] * len(members)
-    assert all(name in o.text for name, o in zip(members, obstacles, strict=True))
+async def test_member_required_for_weighted_quorum_is_an_outage(monkeypatch, weights, members) -> None:
+    config = make_config(3)
+    pairs = zip(config.servers, weights, strict=True)
+    weighted = replace(config, servers=tuple(replace(server, group=1, weight=weight) for server, weight in pairs))
+    monkeypatch.setattr("tests.unit.operations.rollout.simulator.make_config", lambda _: weighted)
+
+    plan = await plan_update(RolloutSimulator())
+
+    assert get_problem_codes(plan) == ["outage"] * len(members)
+    assert all(name in stop.text for name, stop in zip(members, plan.review.problems, strict=True))
