@@ -126,6 +126,9 @@ async def test_rollout(world, tmp_path, describe_output):
         args = parse_command(f"rollout {verb} -o json")
         await run_rollout(make_workload_session(world, tmp_path), build_rollout_request(args, verb.split()[0]))
         lines |= describe_output(f"rollout {verb.split()[0]}")
+    args = parse_command("rollout restart --plan -o json")
+    await run_rollout(make_workload_session(world, tmp_path), build_rollout_request(args, "restart"))
+    lines |= describe_output("rollout plan")
     takeover = Takeover(ChangeOutcome.KEPT, True, ("zk-2",), ("zk-2",), 0.0, 0.0, "")
     taken_over = build_result_fields(RolloutResult(RolloutStatus.STOPPED, "", 0.0, takeover=takeover))
     lines |= describe_documents("rollout takeover", [{"takeover": taken_over["takeover"]}])
@@ -140,22 +143,22 @@ async def test_restart(world, tmp_path, describe_output):
     vars(session)["restarts"] = harness.service
 
     async def describe_restart(member, *, plan_only):
-        options = ChangeOptions(yes=True, output="json")
-        await harness.wait_for(run_restart(session, RestartRequest(member), options, plan_only=plan_only))
+        options = ChangeOptions(yes=True, plan_only=plan_only, output="json")
+        await harness.wait_for(run_restart(session, RestartRequest(member), options))
         return describe_output("restart")
 
     lines = await describe_restart("zk-0", plan_only=True)
     lines |= await describe_restart("zk-0", plan_only=False)
     harness.world.crash(harness.followers[0], math.inf)
     await harness.let_pass(30)
-    lines |= await describe_restart("leader", plan_only=False)
+    lines |= await describe_restart("leader", plan_only=True)
     assert_golden("restart", lines)
 
 
 async def test_deploy(world, tmp_path, describe_output):
     conflict = ApplyResult("service/zk", {}, ApplyStatus.CONFLICT, conflicts=(FieldConflict("kubectl", ".spec"),))
     lines = describe_documents("deploy object", [to_json(conflict)])
-    for flag, missing in (("--diff", ()), ("-y", ()), ("-y", ("statefulsets",))):
+    for flag, missing in (("--diff", ()), ("--plan", ()), ("-y", ()), ("-y", ("statefulsets",))):
         request = build_deploy_request(parse_command(f"deploy {flag} -o json"))
         await run_deploy(make_workload_session(world, tmp_path, *missing), request)
         lines |= describe_output("deploy")

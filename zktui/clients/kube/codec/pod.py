@@ -76,7 +76,7 @@ def decode_pod_spec(
         priority_class=spec.priority_class_name or None,
         can_preempt=spec.preemption_policy != "Never",
         host_network=spec.host_network,
-        restart_policy=spec.restart_policy,
+        restart_policy=spec.restart_policy or "Always",
     )
 
 

@@ -226,7 +226,7 @@ class PodSpec(WireStruct):
     hostname: str = ""
     subdomain: str = ""
     host_network: bool = False
-    restart_policy: str = "Always"
+    restart_policy: str | None = None
     containers: list[Container] | None = None
     init_containers: list[Container] | None = None
     tolerations: list[Toleration] | None = None
