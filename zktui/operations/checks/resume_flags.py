@@ -17,12 +17,8 @@ If a member wins an election sooner after its restart, a follower can try its ol
 
 
 def list_resume_flags(inventory: Inventory, checks: Iterable[Check]) -> tuple[str, ...]:
-    codes: list[str] = []
-    if _is_degraded(inventory):
-        codes.append(HealthFault.DEGRADED.value)
-    if _resyncs_after_restart(inventory):
-        codes.append(VOLATILE_DATA_CODE)
-    return (*_list_dwell_flags(inventory, checks), *format_acknowledgment(*codes))
+    health_flags = format_acknowledgment(HealthFault.DEGRADED) if _is_degraded(inventory) else ()
+    return (*_list_dwell_flags(inventory, checks), *health_flags, *list_resync_flags(inventory))
 
 
 def _list_dwell_flags(inventory: Inventory, checks: Iterable[Check]) -> tuple[str, ...]:
@@ -42,8 +38,10 @@ def _is_degraded(inventory: Inventory) -> bool:
     return judge_health(inventory.ensemble, members, quorum) is HealthFault.DEGRADED
 
 
-def _resyncs_after_restart(inventory: Inventory) -> bool:
-    """Return whether a member's data goes with its pod, and another voter has a copy."""
+def list_resync_flags(inventory: Inventory) -> tuple[str, ...]:
+    """Return the flags for members whose data goes with their pods, provided that another voter has a copy."""
     config = inventory.config.value
     has_copy = config is not None and len(config.voters) > 1
-    return has_copy and any(has_data_on_scratch_volume(inventory, pod) for pod in inventory.pods)
+    if has_copy and any(has_data_on_scratch_volume(inventory, pod) for pod in inventory.pods):
+        return format_acknowledgment(VOLATILE_DATA_CODE)
+    return ()

@@ -10,6 +10,7 @@ from tests.unit.operations.checks.manifest_inventory import make_inventory
 from tests.unit.operations.checks.topologies import format_host, make_server_lines, make_statefulset_objects
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.types import ServerMode
+from zktui.operations.checks.rules.update_strategy import check_revisions
 from zktui.operations.checks.runner import run_checks
 
 
@@ -41,3 +42,9 @@ def test_codes_of_the_resume(case, expected):
     guards = (check.guard_commands for check in run_checks(make(**case)).checks)
     (resume,) = {guard[1] for guard in guards if guard is not None}
     assert re.findall(r"--acknowledge \S+|--accept-outage", resume) == expected
+
+
+def test_advice_on_an_unfinished_rollout_has_the_code_for_an_empty_dir():
+    advice = check_revisions(make(on_empty_dir=True)).advice
+    commands = re.findall(r"rollout (\w+) zk (.*?)`", advice)
+    assert commands == [("resume", "--acknowledge emptydir-data"), ("undo", "--acknowledge emptydir-data")]

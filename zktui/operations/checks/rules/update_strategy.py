@@ -13,6 +13,7 @@ from zktui.core.kube.unstructured import Unstructured, get_bool, get_int, get_te
 from zktui.core.zookeeper.types import Ensemble, ServerMode, parse_ordinal
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult
+from zktui.operations.checks.resume_flags import list_resync_flags
 from zktui.operations.checks.rules.fixes import (
     build_patch_command,
     describe_fix,
@@ -53,8 +54,8 @@ def check_revisions(inventory: Inventory) -> Check:
     if not can_advise_resuming(inventory.ensemble, inventory.members, inventory.config.value):
         fix_note = " Do not finish it, because the voter lists allow two leaders."
     elif inventory.ensemble.is_statefulset and not is_operator_managed(inventory):
-        resume = format_continue_command("resume", inventory.ensemble, inventory.members, inventory.config.value)
-        undo = format_continue_command("undo", inventory.ensemble, inventory.members, inventory.config.value)
+        resume = _format_rollout_command("resume", inventory)
+        undo = _format_rollout_command("undo", inventory)
         fix_note = f" To finish the rollout, run `{resume}`. To roll back, run `{undo}`."
 
     owners = format_owners(inventory.ensemble.parts)
@@ -70,6 +71,11 @@ def check_revisions(inventory: Inventory) -> Check:
         manual_command="kubectl rollout status sts/zk; kubectl rollout history sts/zk",
         inapplicable_reason="" if groups else f"Kubernetes keeps no revisions of {owners}",
     )
+
+
+def _format_rollout_command(verb: str, inventory: Inventory) -> str:
+    command = format_continue_command(verb, inventory.ensemble, inventory.members, inventory.config.value)
+    return " ".join((command, *list_resync_flags(inventory)))
 
 
 def _evaluate_partition(group: Ensemble, statefulset: Unstructured, *, with_name: bool) -> CheckEvidence:
