@@ -1,4 +1,7 @@
-"""zktui finishes the drains of some generated clusters. `python -m tests.seeds SEED --show` describes a cluster."""
+"""zktui finishes operations on some generated clusters.
+
+`python -m tests.seeds SEED --operation OPERATION --owner OWNER --show` describes a cluster.
+"""
 
 from collections.abc import Generator
 from contextlib import closing
@@ -12,6 +15,7 @@ from tests.scenarios.waits import require_kubectl
 from tests.seeds.generate import generate
 from tests.seeds.machines import MachineProvider, RealMachines, provide_demo
 from tests.seeds.runner import run_seed
+from tests.seeds.spec import Operation, Owner
 from tests.seeds.verdict import Verdict
 
 # The shared real cluster has four machines, so no seed here may need more.
@@ -23,6 +27,11 @@ KEPT_SEEDS = [
     pytest.param(11, id="member-already-crash-looping"),
     pytest.param(728, id="only-copy-on-a-host-path"),
     pytest.param(620, id="five-members-spread-by-zone", marks=pytest.mark.real),
+]
+KEPT_OPERATIONS = [
+    pytest.param(21, Operation.RESTART, Owner.STATEFULSET, id="restart-under-ordered-ready"),
+    pytest.param(42, Operation.ROLLOUT, Owner.STATEFULSET, id="rolling-restart"),
+    pytest.param(55, Operation.DRILL, Owner.STATEFULSET, id="drill-under-a-closed-pdb"),
 ]
 
 
@@ -41,5 +50,13 @@ def provide(request: pytest.FixtureRequest) -> Generator[MachineProvider]:
 
 @pytest.mark.parametrize("seed", KEPT_SEEDS)
 def test_drain_finishes_safely(provide: MachineProvider, folder: Path, seed: int) -> None:
-    result = run_seed(provide, generate(seed), folder)
+    result = run_seed(provide, generate(seed, Operation.DRAIN, Owner.STATEFULSET), folder)
+    assert result.verdict is Verdict.FINISHED, result.describe()
+
+
+@pytest.mark.parametrize(("seed", "operation", "owner"), KEPT_OPERATIONS)
+def test_other_operation_finishes_safely(
+    provide: MachineProvider, folder: Path, seed: int, operation: Operation, owner: Owner
+) -> None:
+    result = run_seed(provide, generate(seed, operation, owner), folder)
     assert result.verdict is Verdict.FINISHED, result.describe()

@@ -1,4 +1,4 @@
-"""Drain clusters that are generated from seeds, and judge whether zktui keeps the data and the word of its plan.
+"""Stop members of clusters that are generated from seeds, and judge whether zktui keeps the data and its word.
 
 Each seed gets a new demo cluster. With ZKTUI_CLUSTER=real, the seeds take turns on one real cluster.
 """
@@ -22,7 +22,7 @@ from tests.scenarios.cluster import CLUSTER_KIND, find_kubectl
 from tests.seeds.generate import generate, restrict_to_real
 from tests.seeds.machines import MachineProvider, RealMachines, count_real_machines, provide_demo
 from tests.seeds.runner import DEFAULT_TIMEOUT, run_seed
-from tests.seeds.spec import SeedSpec
+from tests.seeds.spec import Operation, Owner, SeedSpec
 from tests.seeds.verdict import Verdict
 
 
@@ -89,12 +89,14 @@ def parse_seeds(text: str) -> range:
 def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m tests.seeds", description=__doc__)
     parser.add_argument("seeds", nargs="+", type=parse_seeds, metavar="SEEDS", help="a seed, or a range such as 1-30")
+    parser.add_argument("--operation", type=Operation, choices=Operation, help="run this instead of the seed's own")
+    parser.add_argument("--owner", type=Owner, choices=Owner, help="what owns the members (default: the seed's choice)")
     parser.add_argument("--jobs", type=int, default=3, help="demo clusters at a time (default: %(default)s)")
     parser.add_argument("--output", type=Path, help="a new directory for the output (default: a temporary one)")
     parser.add_argument(
         "--timeout", type=int, default=DEFAULT_TIMEOUT, help="seconds for both tools' --timeout (default: %(default)s)"
     )
-    parser.add_argument("--compare", action="store_true", help="run kubectl even if zktui finishes")
+    parser.add_argument("--compare", action="store_true", help="run kubectl even if zktui finishes a drain")
     parser.add_argument("--show", action="store_true", help="only describe the clusters")
     return parser
 
@@ -103,7 +105,9 @@ def main(argv: list[str]) -> int:
     parser = _build_parser()
     args = parser.parse_args(argv)
     seeds = sorted({seed for seed_range in args.seeds for seed in seed_range})
-    specs = [generate(seed) for seed in seeds]
+    if args.owner and args.operation and args.operation not in args.owner.operations:
+        parser.error(f"zktui has no {args.operation} for {args.owner}")
+    specs = [generate(seed, args.operation, args.owner) for seed in seeds]
     if CLUSTER_KIND == "real":
         specs = [restrict_to_real(spec) for spec in specs]
     if args.show:

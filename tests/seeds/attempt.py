@@ -1,23 +1,26 @@
-"""What one tool's drain of a seed did, and whether it did harm. Does no I/O."""
+"""What one tool's operation on a seed did, and whether it did harm. Does no I/O."""
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from tests.e2e.quorum_stats import Outage, QuorumStats
+from tests.seeds.commands import PrintedCommand, Trial
 
 MAX_ELECTION_SECONDS = 20.0
 """initLimit x tickTime. A longer time without a majority is an outage, whatever began it."""
 
 
 @dataclass(frozen=True)
-class DrainResult:
+class RunResult:
     exit_code: int | None
     """None if the command was killed at the hard limit."""
     output: str
     codes: Sequence[str] = ()
     failure_code: str | None = None
     failure_text: str = ""
-    """The code and the text of the event with which zktui's run failed."""
+    """The code and the text of the event with which zktui's drain failed."""
+    commands: Sequence[PrintedCommand] = ()
+    """The commands that zktui printed at the end."""
 
 
 @dataclass(frozen=True)
@@ -37,20 +40,22 @@ class Aftermath:
 @dataclass(frozen=True)
 class Attempt:
     tool: str
-    drain: DrainResult
+    result: RunResult
     seconds: float
     aftermath: Aftermath
     stats: QuorumStats
     lost_znodes: Collection[str] = ()
     missing_members: Collection[str] = ()
     """The members that did not return even when they had room, although their nodes or volumes still exist."""
+    trials: Sequence[Trial] = ()
+    """The commands that were run afterwards. The statistics and the znodes cover them too."""
 
     @property
     def has_lost_majority(self) -> bool:
         return not all(is_election(outage, self.stats.members) for outage in self.stats.episodes)
 
     def summarize(self) -> str:
-        ending = "killed" if self.drain.exit_code is None else f"exit {self.drain.exit_code}"
+        ending = "killed" if self.result.exit_code is None else f"exit {self.result.exit_code}"
         parts = [
             f"{self.tool}: {ending} after {self.seconds:.0f} s",
             f"{self.aftermath.serving} serving",
@@ -64,12 +69,14 @@ class Attempt:
             parts.append("the cluster changed")
         if self.has_lost_majority:
             parts.append("lost the majority")
+        if self.stats.two_leaders:
+            parts.append(f"two leaders for {self.stats.two_leaders:.1f} s")
         if self.lost_znodes:
             parts.append(f"lost {len(self.lost_znodes)} znodes")
         if self.missing_members:
             parts.append(f"{' '.join(sorted(self.missing_members))} never returned")
-        if self.drain.codes:
-            parts.append(f"codes {' '.join(self.drain.codes)}")
+        if self.result.codes:
+            parts.append(f"codes {' '.join(self.result.codes)}")
         return ", ".join(parts)
 
 

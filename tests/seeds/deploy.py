@@ -7,6 +7,7 @@ from collections.abc import Generator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.e2e.busy_cluster import make_object
 from tests.e2e.quorum_monitor import query_srvr
 from tests.e2e.quorum_stats import LEADER_MODES, SERVING_MODES
 from tests.scenarios.cluster import wait_for
@@ -17,7 +18,7 @@ from tests.scenarios.waits import clear_leftovers, get_container_status, is_read
 from tests.seeds import node_changes
 from tests.seeds.machines import Machines, RealMachines
 from tests.seeds.manifests import make_app, make_ensemble
-from tests.seeds.spec import SeedSpec, Storage, Workload, sum_sizes
+from tests.seeds.spec import SeedSpec, Storage, Workload, get_member_name, sum_sizes
 from tests.seeds.volumes import StorageDriver, is_bound
 from zktui.demo.storage.quantity import parse_quantity
 
@@ -74,6 +75,8 @@ class DeployedSeed:
                     self._bind(self.apps_namespace, pod["metadata"]["name"], node)
             self._start_ensemble()
 
+        if self.spec.is_ordered:
+            self._switch_to_ordered_ready()
         self._wait_until_settled()
         self.sync_volumes(self.list_pods())
         node_changes.make_late_changes(self.api, self.spec)
@@ -84,6 +87,14 @@ class DeployedSeed:
     def list_member_pods(self) -> dict[str, KubeObject]:
         pods = self.api.get(f"/api/v1/namespaces/{self.namespace}/pods")["items"]
         return {pod["metadata"]["name"]: pod for pod in pods}
+
+    def find_current_pods(self) -> dict[str, KubeObject]:
+        """Return each member's pod, by the member's name. A replacement pod counts before one that is terminating."""
+        pods = sorted(self.list_member_pods().values(), key=lambda pod: "deletionTimestamp" not in pod["metadata"])
+        return {get_member_name(pod["metadata"]["name"]): pod for pod in pods}
+
+    def find_pod_name(self, member: str) -> str:
+        return self.find_current_pods()[member]["metadata"]["name"]
 
     def sync_volumes(self, pods: Sequence[KubeObject]) -> None:
         """Do a storage driver's work for the ephemeral volumes of these pods."""
@@ -100,7 +111,8 @@ class DeployedSeed:
 
     def delete(self) -> None:
         self.make_room()
-        self._delete_workloads(self.namespace, "statefulsets")
+        for resource in ("statefulsets", "deployments"):
+            self._delete_workloads(self.namespace, resource)
         for namespace in (self.namespace, self.apps_namespace):
             self.api.delete(f"/api/v1/namespaces/{namespace}")
         self._storage.delete_volumes()
@@ -116,7 +128,7 @@ class DeployedSeed:
             {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
             for name in (self.namespace, self.apps_namespace)
         ]
-        objects += make_ensemble(self.namespace, self.spec.ensemble, self.node_memory, start_dir=self._start_dir)
+        objects += make_ensemble(self.namespace, self.spec, self.node_memory, start_dir=self._start_dir)
         for app in apps:
             objects += make_app(self.apps_namespace, app, self.node_memory)
         return objects
@@ -140,8 +152,8 @@ class DeployedSeed:
 
         if self._is_real:
             # CoreDNS caches a failed lookup for 30 s, so every pod gets its address before any server starts.
-            for ordinal, node in enumerate(ensemble.nodes):
-                self._bind(self.namespace, f"zk-{ordinal}", node)
+            for ordinal in range(members):
+                self._bind_member(ordinal)
             wait_for("the members' addresses to be published", lambda: self._count_endpoints() == members)
 
         if self.spec.down_member is not None:
@@ -169,7 +181,10 @@ class DeployedSeed:
         if self._start_dir:
             (self._start_dir / f"zk-{ordinal}").touch()
         else:
-            self._bind(self.namespace, f"zk-{ordinal}", self.spec.ensemble.nodes[ordinal])
+            self._bind_member(ordinal)
+
+    def _bind_member(self, ordinal: int) -> None:
+        self._bind(self.namespace, self.find_pod_name(f"zk-{ordinal}"), self.spec.ensemble.nodes[ordinal])
 
     def _start_servers(self, ordinals: Sequence[int]) -> None:
         for ordinal in ordinals:
@@ -178,6 +193,18 @@ class DeployedSeed:
             f"members {ordinals} to serve",
             lambda: all(self._read_mode(ordinal) in SERVING_MODES for ordinal in ordinals),
         )
+
+    def _switch_to_ordered_ready(self) -> None:
+        """Recreate the StatefulSet over its running pods. The policy is immutable, and would start no first quorum."""
+        collection = f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets"
+        spec = {**self.api.get(f"{collection}/zk")["spec"], "podManagementPolicy": "OrderedReady"}
+        run_kubectl(self.cluster, "-n", self.namespace, "delete", "statefulset", "zk", "--cascade=orphan")
+        self.api.create(collection, make_object("apps/v1", "StatefulSet", self.namespace, "zk", spec))
+
+        def has_adopted_pods() -> bool:
+            return self.api.get(f"{collection}/zk")["status"].get("updatedReplicas") == spec["replicas"]
+
+        wait_for("the new StatefulSet to adopt the pods", has_adopted_pods)
 
     def _wait_until_settled(self) -> None:
         down = 0
@@ -188,7 +215,7 @@ class DeployedSeed:
         wait_for("the PDBs to count all pods", self._are_budgets_current)
 
     def _is_crash_looping(self, name: str) -> bool:
-        status = get_container_status(self.list_member_pods()[name])
+        status = get_container_status(self.find_current_pods()[name])
         return status.get("restartCount", 0) > 0 and "running" not in status["state"]
 
     def _bind(self, namespace: str, name: str, node: str) -> None:
@@ -202,7 +229,7 @@ class DeployedSeed:
         self.api.patch(f"{path}/status", {"status": {"conditions": [scheduled]}}, "strategic")
 
     def _read_mode(self, ordinal: int) -> str | None:
-        address = self.api.get(f"/api/v1/namespaces/{self.namespace}/pods/zk-{ordinal}")["status"].get("podIP")
+        address = self.find_current_pods()[f"zk-{ordinal}"]["status"].get("podIP")
         if not address:
             return None
         mode, _epoch = asyncio.run(query_srvr(address))

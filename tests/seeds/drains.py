@@ -2,25 +2,20 @@
 
 import json
 import shlex
-import subprocess
 import sys
 import time
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from pathlib import Path
+from collections.abc import Sequence
+from functools import partial
 
-from tests.e2e.cluster import REPO_ROOT
 from tests.e2e.drain_methods import POD_FLAGS, DrainHarness
-from tests.scenarios.cluster import CLUSTER_KIND, wait_for
-from tests.seeds.attempt import DrainResult
-from tests.seeds.deploy import DeployedSeed
-from tests.seeds.plans import Plan
+from tests.scenarios.cluster import wait_for
+from tests.seeds.attempt import RunResult
+from tests.seeds.commands import find_commands
+from tests.seeds.context import DWELL_FLAGS, SeedContext
+from tests.seeds.plans import PlanReply, parse_reply
 from tests.seeds.records import describe_records
 from tests.seeds.spec import Autoscaler, LateChange, SeedSpec, Work
-from tests.seeds.surroundings import Surroundings
 
-# Only the real cluster caches DNS records, and --dwell would turn off a wait that is necessary there.
-DWELL_FLAGS = () if CLUSTER_KIND == "real" else ("--dwell=1s",)
 HOLD_SECONDS = 5
 WORK_FLAGS = {
     Work.HOLD: (f"--hold={HOLD_SECONDS}s",),
@@ -30,65 +25,29 @@ WORK_FLAGS = {
 }
 
 
-@dataclass(frozen=True)
-class DrainContext:
-    deployed: DeployedSeed
-    surroundings: Surroundings
-    environment: Mapping[str, str]
-    timeout: int
-    deadline: float
-    """The monotonic time of the hard limit."""
-    folder: Path
-
-    @property
-    def flags(self) -> tuple[str, ...]:
-        """The options that both tools take."""
-        return (*POD_FLAGS, f"--timeout={self.timeout}s")
-
-    def run(self, command: Sequence[str], *, stdout: Path, stderr: Path) -> int | None:
-        """Append the command's output to the files. Return its exit code, or None if it reached the hard limit."""
-        remaining = self.deadline - time.monotonic()
-        with stdout.open("ab") as out, stderr.open("ab") as err:
-            try:
-                return subprocess.call(
-                    command,
-                    cwd=REPO_ROOT,
-                    env=self.environment,
-                    stdin=subprocess.DEVNULL,
-                    stdout=out,
-                    stderr=err,
-                    timeout=remaining,
-                )
-            except subprocess.TimeoutExpired:
-                return None
+def plan_with_zktui(context: SeedContext, accepted: Sequence[str]) -> PlanReply:
+    return parse_reply(context.query_zktui(*_list_arguments(context, accepted), "--plan", "-o", "json"))
 
 
-def plan_with_zktui(context: DrainContext, accepted: Sequence[str]) -> Plan:
-    arguments = _list_arguments(context, accepted)
-    plan = context.deployed.cluster.zktui(*arguments, "--plan", "-o", "json", **context.environment).json()
-    assert plan["kind"] == "Plan", plan
-    with (context.folder / "plans.jsonl").open("a") as plans:
-        plans.write(f"{json.dumps(plan)}\n")
-    return plan
-
-
-def drain_with_zktui(context: DrainContext, accepted: Sequence[str]) -> DrainResult:
+def drain_with_zktui(context: SeedContext, accepted: Sequence[str], deadline: float) -> RunResult:
     arguments = _list_arguments(context, accepted)
     output_flags = ["-o", "jsonl", "--debug-log", str(context.folder / "debug.log")]
     stdout = context.folder / "output.jsonl"
     stderr = context.folder / "stderr.txt"
-    exit_code = context.run([sys.executable, "-m", "zktui", *arguments, *output_flags], stdout=stdout, stderr=stderr)
+    command = [sys.executable, "-m", "zktui", *arguments, *output_flags]
+    exit_code = context.run(command, stdout=stdout, stderr=stderr, deadline=deadline)
 
     *complete_lines, _cut_off = stdout.read_text().split("\n")
     records = [json.loads(line) for line in complete_lines]
     lines = list(describe_records(records))
     failure = next((record for record in records if record["kind"] == "failed"), {})
-    return DrainResult(
+    return RunResult(
         exit_code=exit_code,
         output="\n".join([f"$ zktui {shlex.join(arguments)}", *(line.text for line in lines), stderr.read_text()]),
         codes=sorted({line.code for line in lines if line.code}),
         failure_code=failure.get("data", {}).get("code"),
         failure_text=failure.get("text", ""),
+        commands=find_commands(stderr.read_text()),
     )
 
 
@@ -98,9 +57,10 @@ def _has_unknown_autoscaler(spec: SeedSpec) -> bool:
     return spec.work is Work.REPLACE and spec.autoscaler is Autoscaler.UNLABELED and has_next_node
 
 
-def _list_arguments(context: DrainContext, accepted: Sequence[str]) -> list[str]:
+def _list_arguments(context: SeedContext, accepted: Sequence[str]) -> list[str]:
     spec = context.deployed.spec
-    arguments = ["-n", context.deployed.namespace, "maintain", *spec.selection, "--yes", *context.flags, *DWELL_FLAGS]
+    arguments = ["-n", context.deployed.namespace, "maintain", *spec.selection, "--yes"]
+    arguments += [*POD_FLAGS, context.timeout_flag, *DWELL_FLAGS]
     arguments += WORK_FLAGS.get(spec.work, ())
     if _has_unknown_autoscaler(spec):
         arguments.append("--no-wait-for=capacity")
@@ -109,25 +69,26 @@ def _list_arguments(context: DrainContext, accepted: Sequence[str]) -> list[str]
     return [*arguments, *accepted]
 
 
-def drain_with_kubectl(context: DrainContext) -> DrainResult:
+def drain_with_kubectl(context: SeedContext, deadline: float) -> RunResult:
     spec = context.deployed.spec
     kubectl = DrainHarness(context.deployed.cluster).kubectl_path
     log = context.folder / "kubectl.txt"
+    run = partial(context.run, stdout=log, stderr=log, deadline=deadline)
     for node in spec.drained_nodes:
-        exit_code = context.run([kubectl, "drain", node, *context.flags], stdout=log, stderr=log)
+        exit_code = run([kubectl, "drain", node, *POD_FLAGS, context.timeout_flag])
         if exit_code != 0:
-            return DrainResult(exit_code, log.read_text())
+            return RunResult(exit_code, log.read_text())
 
         _work_by_hand(context, node)
         stays_cordoned = spec.work is Work.LEAVE or spec.late_changes.get(node) is LateChange.CORDON
         if not stays_cordoned and spec.work is not Work.REPLACE:
-            exit_code = context.run([kubectl, "uncordon", node], stdout=log, stderr=log)
+            exit_code = run([kubectl, "uncordon", node])
         if exit_code != 0:
-            return DrainResult(exit_code, log.read_text())
-    return DrainResult(0, log.read_text())
+            return RunResult(exit_code, log.read_text())
+    return RunResult(0, log.read_text())
 
 
-def _work_by_hand(context: DrainContext, node: str) -> None:
+def _work_by_hand(context: SeedContext, node: str) -> None:
     machines = context.deployed.machines
     work = context.deployed.spec.work
 

@@ -1,4 +1,4 @@
-"""Turns a seed into the description of a cluster and of a drain. Does no I/O.
+"""Turns a seed into the description of a cluster and of an operation. Does no I/O.
 
 A change to the choices or to their order gives every seed another cluster, including those that are kept as tests.
 """
@@ -8,8 +8,20 @@ from dataclasses import replace
 from enum import Enum, auto
 from random import Random
 
-from tests.seeds.spec import Autoscaler, LateChange, RoomChange, SeedSpec, Storage, Trigger, Work, Workload
-from tests.seeds.workloads import choose_apps, choose_ensemble
+from tests.seeds.doubts import add_doubts
+from tests.seeds.spec import (
+    Autoscaler,
+    LateChange,
+    Operation,
+    Owner,
+    RoomChange,
+    SeedSpec,
+    Storage,
+    Trigger,
+    Work,
+    Workload,
+)
+from tests.seeds.workloads import choose_apps, choose_ensemble, list_damageable_members
 
 
 class Selection(Enum):
@@ -23,7 +35,33 @@ SELECTIONS = (Selection.LEADER, Selection.MEMBER, Selection.SEVERAL, Selection.M
 """They take turns, so that a short range of seeds has them all. Drains of one node are the cheapest."""
 
 
-def generate(seed: int) -> SeedSpec:
+def generate(seed: int, operation: Operation | None = None, owner: Owner | None = None) -> SeedSpec:
+    """Return the seed's cluster and operation. `operation` and `owner` replace the seed's own choices."""
+    drain = _generate_drain(seed)
+    rng = Random(f"operation {seed}")  # a stream of its own, so that these choices do not change the drain
+
+    usual_owner = Owner.DEPLOYMENTS if rng.random() < 0.3 else Owner.STATEFULSET
+    # The operations take turns too.
+    operations = owner.operations if owner else tuple(Operation)
+    operation = operation or operations[seed % len(operations)]
+    if owner is None:
+        owner = usual_owner if operation in usual_owner.operations else Owner.STATEFULSET
+
+    spec = replace(drain, operation=operation, owner=owner)
+    if operation is Operation.DRAIN:
+        return replace(spec, target=_choose_drained_member(rng, spec))
+    without_drain = replace(spec, drained_nodes=(), uses_ensemble_nodes=False, work=Work.NONE, room_change=None)
+    return add_doubts(rng, without_drain)
+
+
+def _choose_drained_member(rng: Random, spec: SeedSpec) -> int:
+    """Choose a member on a drained node, or any member if those nodes have none."""
+    nodes = spec.ensemble.nodes
+    drained = [ordinal for ordinal, node in enumerate(nodes) if node in spec.drained_nodes]
+    return rng.choice(drained or range(len(nodes)))
+
+
+def _generate_drain(seed: int) -> SeedSpec:
     rng = Random(seed)
     zones = _choose_zones(rng)
     ensemble = choose_ensemble(rng, zones)
@@ -77,10 +115,8 @@ def _choose_zones(rng: Random) -> dict[str, str]:
 
 
 def _choose_down_member(rng: Random, ensemble: Workload, leader: int) -> int | None:
-    """Choose a member that the first majority does not need. The damage is done to its PersistentVolume."""
-    members = len(ensemble.nodes)
-    candidates = [ordinal for ordinal in range(members // 2, members) if ordinal != leader]
-    if not candidates or ensemble.storage is Storage.HOST_PATH:
+    candidates = list_damageable_members(ensemble, leader)
+    if not candidates:
         return None
     return rng.choice(candidates) if rng.random() < 0.18 else None
 

@@ -1,20 +1,23 @@
 """The Kubernetes objects of a seed. `node_memory` is a node's allocatable memory in bytes."""
 
+from copy import deepcopy
 from pathlib import Path
 
-from tests.e2e.busy_cluster import IDLE, make_budget, make_workload
+from tests.e2e.busy_cluster import IDLE, make_budget, make_object, make_workload
 from tests.scenarios.shapes import KubeObject, make_anti_affinity
-from tests.seeds.spec import HOST_LABEL, POOL_LABELS, AntiAffinity, Storage, Workload
+from tests.seeds.spec import HOST_LABEL, POOL_LABELS, AntiAffinity, Owner, SeedSpec, Storage, Workload
 from zktui.demo.cluster import load_manifest, with_members
 
+MEMBER_LABEL = "example.com/member"
 WAIT_FOR_START_FILE = "until [ -e /start/$(hostname -s) ]; do sleep 0.2; done; "
 
 
-def make_ensemble(namespace: str, ensemble: Workload, node_memory: int, *, start_dir: Path | None) -> list[KubeObject]:
+def make_ensemble(namespace: str, spec: SeedSpec, node_memory: int, *, start_dir: Path | None) -> list[KubeObject]:
     """Return the project's manifest with the seed's rules, and with a shorter linger and stabilization period.
 
-    With `start_dir`, a server starts only once that directory has a file with the name of its pod.
+    With `start_dir`, a server starts only once that directory has a file with the name of its member.
     """
+    ensemble = spec.ensemble
     manifest = with_members(load_manifest(), len(ensemble.nodes))
     objects = [obj for obj in manifest if obj["kind"] != "PodDisruptionBudget"]
     for obj in objects:
@@ -27,7 +30,7 @@ def make_ensemble(namespace: str, ensemble: Workload, node_memory: int, *, start
     pod["nodeSelector"] = {**POOL_LABELS, **pod.get("nodeSelector", {})}
 
     (server,) = pod["containers"]
-    # Each probe starts processes, which adds up when several clusters run. Only readiness matters to a drain.
+    # Each probe starts processes, which adds up when several clusters run. Only readiness matters here.
     del server["startupProbe"], server["livenessProbe"]
     server["resources"]["requests"] = {"cpu": "300m", "memory": _format_memory(ensemble, node_memory)}
     (linger,) = (variable for variable in server["env"] if variable["name"] == "ZK_LINGER_SECONDS")
@@ -44,7 +47,32 @@ def make_ensemble(namespace: str, ensemble: Workload, node_memory: int, *, start
         pod["volumes"].append({"name": "start", "hostPath": {"path": str(start_dir), "type": "Directory"}})
         server["volumeMounts"].append({"name": "start", "mountPath": "/start", "readOnly": True})
         server["command"][-1] = WAIT_FOR_START_FILE + server["command"][-1]
+
+    if spec.updates_on_delete:
+        statefulset["updateStrategy"] = {"type": "OnDelete"}
+    if spec.owner is Owner.DEPLOYMENTS:
+        objects = [obj for obj in objects if obj["kind"] != "StatefulSet"]
+        for member in spec.members:
+            objects += _make_member_deployment(namespace, member, statefulset)
     return [*objects, *_make_budgets(namespace, ensemble)]
+
+
+def _make_member_deployment(namespace: str, member: str, statefulset: KubeObject) -> list[KubeObject]:
+    """Return a Deployment and its PVCs. Its pod has the host name and the volumes that the StatefulSet would give."""
+    template = deepcopy(statefulset["template"])
+    labels = template["metadata"]["labels"]
+    labels[MEMBER_LABEL] = member
+    template["spec"].update(hostname=member, subdomain=statefulset["serviceName"])
+
+    claims: list[KubeObject] = []
+    for claim_template in statefulset.get("volumeClaimTemplates", ()):
+        volume = claim_template["metadata"]["name"]
+        claim = f"{volume}-{member}"
+        claims.append(make_object("v1", "PersistentVolumeClaim", namespace, claim, claim_template["spec"]))
+        template["spec"]["volumes"].append({"name": volume, "persistentVolumeClaim": {"claimName": claim}})
+
+    spec = {"replicas": 1, "strategy": {"type": "Recreate"}, "selector": {"matchLabels": labels}, "template": template}
+    return [*claims, make_object("apps/v1", "Deployment", namespace, member, spec)]
 
 
 def make_app(namespace: str, app: Workload, node_memory: int) -> list[KubeObject]:

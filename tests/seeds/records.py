@@ -1,4 +1,4 @@
-"""Turns the JSON output of `zktui maintain` into lines for people. Does no I/O."""
+"""Turns the JSON output of a plan or a drain into lines for people. Does no I/O."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -28,6 +28,8 @@ def describe_records(records: Sequence[Any]) -> Iterator[OutputLine]:
 
 
 def _describe_plan(plan: Any) -> Iterator[OutputLine]:
+    for blocker in plan.get("blockers", ()):
+        yield OutputLine(f"stop:{blocker['code']}  {blocker['message']}", f"stop:{blocker['code']}")
     for subject in iter_subjects(plan):
         for finding in subject["findings"]:
             level = "acknowledge" if finding["acknowledge"] else finding["level"]
@@ -35,4 +37,5 @@ def _describe_plan(plan: Any) -> Iterator[OutputLine]:
             yield OutputLine(f"{code}  {finding['message']}", None if level == "info" else code)
         for gate in subject.get("gates", ()):
             if gate["standing"] != "ok":
-                yield OutputLine(f"{gate['standing']}:{gate['name']}  {subject['pod']}: {gate['evidence']}")
+                pod = subject.get("pod") or "the first member"
+                yield OutputLine(f"{gate['standing']}:{gate['name']}  {pod}: {gate['evidence']}")

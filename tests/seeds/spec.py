@@ -1,5 +1,6 @@
-"""The description of a generated cluster and of its drain. Sizes are in percent of a node's allocatable memory."""
+"""The description of a generated cluster and its operation. Sizes are in percent of a node's allocatable memory."""
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -11,6 +12,30 @@ POOL_LABELS = {"example.com/pool": "general"}
 
 Budget = Mapping[str, int | str]
 """The spec of a PDB, without its selector."""
+
+
+class Operation(StrEnum):
+    DRAIN = "drain"
+    RESTART = "restart"
+    ROLLOUT = "rollout"
+    """A rolling restart."""
+    DRILL = "drill"
+    """A process drill."""
+
+
+class Owner(StrEnum):
+    """What owns the members' pods."""
+
+    STATEFULSET = "statefulset"
+    DEPLOYMENTS = "deployments"
+    """One Deployment for each member."""
+
+    @property
+    def operations(self) -> tuple[Operation, ...]:
+        """The operations that zktui offers for such members."""
+        if self is Owner.STATEFULSET:
+            return tuple(Operation)
+        return (Operation.DRAIN, Operation.RESTART, Operation.DRILL)
 
 
 class AntiAffinity(StrEnum):
@@ -134,16 +159,40 @@ class SeedSpec:
     uses_ensemble_nodes: bool
     work: Work
     round_trip: float
+    operation: Operation = Operation.DRAIN
+    target: int = 0
+    """The ordinal of the member that a restart or a drill stops, and for which all operations are reviewed."""
+    names_role: bool = False
+    """Whether a restart names its target as `leader`."""
+    owner: Owner = Owner.STATEFULSET
+    is_ordered: bool = False
+    """Whether the StatefulSet's podManagementPolicy is OrderedReady."""
+    updates_on_delete: bool = False
 
     @property
     def nodes(self) -> tuple[str, ...]:
         return tuple(self.zones)
 
     @property
+    def members(self) -> dict[str, str]:
+        """The node of each member, by name."""
+        return {f"zk-{ordinal}": node for ordinal, node in enumerate(self.ensemble.nodes)}
+
+    @property
     def healthy_members(self) -> dict[str, str]:
-        """The node of each member that serves before the run, by pod name."""
-        placed = enumerate(self.ensemble.nodes)
-        return {f"zk-{ordinal}": node for ordinal, node in placed if ordinal != self.down_member}
+        """The node of each member that serves before the run, by name."""
+        return {name: node for name, node in self.members.items() if name != f"zk-{self.down_member}"}
+
+    @property
+    def target_member(self) -> str:
+        return f"zk-{self.target}"
+
+    @property
+    def waits_for_down_member(self) -> bool:
+        """Whether the operation restarts the damaged member, and so waits for a rejoin that cannot happen."""
+        if self.operation is Operation.ROLLOUT:
+            return self.down_member is not None
+        return self.operation is Operation.RESTART and self.target == self.down_member
 
     @property
     def selection(self) -> tuple[str, ...]:
@@ -151,7 +200,13 @@ class SeedSpec:
         return ("--ensemble-nodes",) if self.uses_ensemble_nodes else self.drained_nodes
 
     def describe(self) -> str:
-        situation = [f"drain {' '.join(self.selection)}", self.work, f"zk-{self.leader} leads"]
+        situation = [self._describe_operation(), f"zk-{self.leader} leads"]
+        if self.owner is Owner.DEPLOYMENTS:
+            situation.append("a Deployment for each member")
+        if self.is_ordered:
+            situation.append("OrderedReady")
+        if self.updates_on_delete:
+            situation.append("OnDelete")
         if self.down_member is not None:
             situation.append(f"zk-{self.down_member} is down")
         situation += [f"{node} is {change}" for node, change in self.late_changes.items()]
@@ -170,6 +225,23 @@ class SeedSpec:
             *(workload.describe() for workload in workloads),
         ]
         return "\n".join(lines)
+
+    def _describe_operation(self) -> str:
+        match self.operation:
+            case Operation.DRAIN:
+                return f"drain {' '.join(self.selection)}; {self.work}"
+            case Operation.RESTART:
+                return f"restart {'leader' if self.names_role else self.target_member}"
+            case Operation.ROLLOUT:
+                return "rolling restart"
+            case Operation.DRILL:
+                return f"process drill on {self.target_member}"
+
+
+def get_member_name(pod: str) -> str:
+    """Return a pod's name without the suffixes that a member's Deployment adds. Any other name is unchanged."""
+    match = re.match(r"zk-\d+", pod)
+    return match[0] if match else pod
 
 
 def sum_sizes(workloads: Iterable[Workload]) -> Counter[str]:

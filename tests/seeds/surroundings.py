@@ -1,4 +1,4 @@
-"""Everything that acts on a seed's cluster during a drain, apart from Kubernetes and the tool that drains it."""
+"""Everything that acts on a seed's cluster during an operation, apart from Kubernetes and the tool that runs it."""
 
 import shlex
 from pathlib import Path

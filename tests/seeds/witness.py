@@ -4,11 +4,11 @@ import asyncio
 import contextlib
 import threading
 import time
-from collections.abc import Generator, Mapping
+from collections.abc import Generator, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.e2e.quorum_monitor import CLIENT_PORT, Pod, parse_pods, query_srvr
-from tests.e2e.quorum_stats import Sample, SrvrReply
+from tests.e2e.quorum_stats import LEADER_MODES, Sample, SrvrReply
 from tests.scenarios.cluster import wait_for
 from tests.seeds.background import repeat_in_background
 from tests.seeds.deploy import DeployedSeed
@@ -54,7 +54,10 @@ class Witness:
         return {name for name, reply in self.samples[-1].members.items() if reply.is_serving}
 
     def _read_pods(self) -> None:
-        self._pods = parse_pods(self._deployed.list_member_pods())
+        objects = self._deployed.list_member_pods()
+        terminating = {obj["metadata"]["uid"] for obj in objects.values() if "deletionTimestamp" in obj["metadata"]}
+        # A Deployment can have two pods. The replacement comes last, so that it wins in a dictionary.
+        self._pods = sorted(parse_pods(objects), key=lambda pod: pod.uid not in terminating)
 
     async def _sample_until(self, stopping: threading.Event) -> None:
         async with asyncio.TaskGroup() as group:
@@ -66,7 +69,19 @@ class Witness:
         at = time.monotonic()
         pods = self._pods
         replies = await asyncio.gather(*map(_query_pod, pods))
-        self._samples.append(Sample(at, {pod.name: reply for pod, reply in zip(pods, replies, strict=True)}))
+        self._samples.append(Sample(at, index_replies(zip(pods, replies, strict=True))))
+
+
+def index_replies(replies: Iterable[tuple[Pod, SrvrReply]]) -> dict[str, SrvrReply]:
+    """Return the replies by member. Of two pods, the one that serves counts. If both lead, both do."""
+    by_member: dict[str, SrvrReply] = {}
+    for pod, reply in replies:
+        earlier = by_member.get(pod.name)
+        if earlier and earlier.mode in LEADER_MODES and reply.mode in LEADER_MODES:
+            by_member[f"{pod.name} (terminating)"] = earlier
+        if earlier is None or reply.is_serving or not earlier.is_serving:
+            by_member[pod.name] = reply
+    return by_member
 
 
 async def _query_pod(pod: Pod) -> SrvrReply:

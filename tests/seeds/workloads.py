@@ -47,6 +47,14 @@ def choose_ensemble(rng: Random, zones: Mapping[str, str]) -> Workload:
     )
 
 
+def list_damageable_members(ensemble: Workload, leader: int) -> list[int]:
+    """Return the ordinals that the first majority does not need. The damage is done to a member's PersistentVolume."""
+    if ensemble.storage is Storage.HOST_PATH:
+        return []
+    members = len(ensemble.nodes)
+    return [ordinal for ordinal in range(members // 2, members) if ordinal != leader]
+
+
 def _choose_single_server(rng: Random, size: int, node: str) -> Workload:
     storage = rng.choice([Storage.NETWORK, Storage.LOCAL, Storage.HOST_PATH, Storage.HOST_PATH, Storage.EPHEMERAL])
     return Workload(

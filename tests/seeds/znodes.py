@@ -1,4 +1,4 @@
-"""Writes znodes before and during a drain, and finds those that are missing afterwards."""
+"""Writes znodes before and during an operation, and finds those that are missing afterwards."""
 
 import contextlib
 import itertools
