@@ -117,6 +117,8 @@ def find_lost_data(
     volatile = find_volatile_data(
         snapshot, ensemble, pod, leaves_node=leaves_node and replaces_pod, loses_node=loses_node
     )
+    if pod.phase == "Pending" and not pod.has_log:  # It has written nothing, and only a volume can hold earlier data.
+        volatile = [directory for directory in volatile if not directory.storage.is_deleted_with_container]
     return [directory for directory in volatile if replaces_pod or directory.storage.is_deleted_with_container]
 
 
