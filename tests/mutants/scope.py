@@ -160,10 +160,14 @@ GROUPS: dict[str, dict[str, str]] = {
         "operations/restart/review.py": WHOLE_MODULE,
     },
     "rollout": {
+        "operations/rollout/detour.py": WHOLE_MODULE,
         "operations/rollout/member_gates.py": WHOLE_MODULE,
         "operations/rollout/member_order.py": WHOLE_MODULE,
+        "operations/rollout/outage.py": WHOLE_MODULE,
         "operations/rollout/partition.py": WHOLE_MODULE,
         "operations/rollout/preconditions.py": WHOLE_MODULE,
+        "operations/rollout/rejoin.py": WHOLE_MODULE,
+        "operations/rollout/review.py": WHOLE_MODULE,
         "operations/rollout/rolling_update.py": WHOLE_MODULE,
         "operations/rollout/target.py": WHOLE_MODULE,
     },
@@ -223,7 +227,6 @@ GROUPS: dict[str, dict[str, str]] = {
         "safety/snapshot/restart_facts.py": WHOLE_MODULE,
         "safety/snapshot/liveness.py": WHOLE_MODULE,
         "safety/snapshot/server_files.py": WHOLE_MODULE,
-        "operations/rollout/findings.py": WHOLE_MODULE,
         "operations/rollout/service.py": r"RolloutService\.(_?pause|_verify_pause|_review)",
     },
 }

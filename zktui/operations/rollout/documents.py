@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from zktui.core.zookeeper.types import Member, ServerMode
+from zktui.operations.rollout.detour import Detour
 from zktui.operations.rollout.member_order import describe_quorum, list_outdated, plan_order
 from zktui.operations.rollout.preconditions import format_rollout_command, is_update_open
 from zktui.operations.rollout.result import AbortCause, RolloutResult, RolloutStatus
@@ -308,11 +309,23 @@ def _build_rollout_steps(
         options = result.resume_options if step.restarts_members else DEFAULT_OPTIONS
         commands.append((step.action, format_rollout_command(step.verb, name, namespace, options)))
 
+    if result.detour is not None and result.is_resumable:
+        resume_command = format_rollout_command("resume", name, namespace, result.resume_options)
+        commands += _list_detour_steps(result.detour, resume_command)
+
     note = None
     if result.resume_stops and any(step.restarts_members for step in steps):
         reasons = " ".join(to_sentence(stop.text) for stop in result.resume_stops)
         note = Paragraph(f"The options accept this: {reasons} Each restart is still checked.", indent=1)
     return build_next_steps(commands), build_section("", note)
+
+
+def _list_detour_steps(detour: Detour, resume_command: str) -> list[tuple[str, str]]:
+    return [
+        (f"Or, to give {join_names(detour.members)} the template first, switch to OnDelete", detour.switch_command),
+        ("Then resume the rollout", resume_command),
+        ("Once it is complete, switch back", detour.restore_command),
+    ]
 
 
 def _iter_statistics(result: RolloutResult) -> Iterator[tuple[str, str]]:

@@ -4,9 +4,8 @@ from collections.abc import Collection
 
 from zktui.core.kube.availability import find_pods_not_yet_available
 from zktui.core.kube.objects import Pod
-from zktui.core.zookeeper.ensemble_health import HealthFault
-from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Member
+from zktui.operations.rollout.outage import OUTAGE_FAULTS, OutageWatch
 from zktui.operations.rollout.result import AbortCause, RolloutAbortedError
 from zktui.operations.rollout.snapshot import RolloutSnapshot, summarize_snapshot
 from zktui.safety.gates.request import MovedMember
@@ -22,7 +21,7 @@ from zktui.safety.model.ways import Way
 from zktui.safety.monitor.member_monitor import MemberMonitor
 from zktui.safety.review.gate_findings import build_gate_stop
 from zktui.util.structs import replace
-from zktui.util.text import capitalize_first
+from zktui.util.text import capitalize_first, format_duration
 
 
 class MemberGates:
@@ -34,6 +33,7 @@ class MemberGates:
         self._way = way
         self._options = review.options
         self._accepted_disruptions = review.accepted_disruptions
+        self.outage = OutageWatch(review)
         self._lease_valid = False
         """Whether the Lease was renewed for the last snapshot, so that a change may be based on it."""
         self.evicted: set[str] = set()
@@ -61,20 +61,18 @@ class MemberGates:
             await monitor.poll_for_stop(self._way, remaining, self._options, storage_max_age=storage_max_age)
 
         snapshot = summarize_snapshot(monitor)
-        if snapshot.quorum.health is QuorumHealth.QUORUM:  # From now on, there is a quorum to lose.
-            acknowledged = self._options.acknowledged - {HealthFault.NO_QUORUM, HealthFault.UNKNOWN}
-            self._options = replace(self._options, acknowledged=acknowledged)
+        self.outage.record(snapshot)
         return snapshot
-
-    @property
-    def is_repairing_outage(self) -> bool:
-        """Whether the user has accepted that there is no quorum, and there has been none since."""
-        return self._options.accepts(HealthFault.NO_QUORUM)
 
     @property
     def stabilization_seconds(self) -> float:
         dwell = self._options.dwell
         return self._monitor.ensemble.stabilization_period if dwell is None else dwell
+
+    def get_grace(self, snapshot: RolloutSnapshot) -> float:
+        """Return the seconds beyond the timeout that a sound member may need to be stable, or to prove an outage."""
+        seconds = self.stabilization_seconds + snapshot.statefulset.min_ready_seconds
+        return max(seconds, snapshot.ensemble.stabilization_period) if self.outage.is_ongoing else seconds
 
     def find_closed_gate(self, snapshot: RolloutSnapshot, member: Member) -> Gate | None:
         """Return the first gate that keeps this member from being replaced now.
@@ -84,6 +82,11 @@ class MemberGates:
         self._refuse_split(snapshot, member)
         if not self._lease_valid:
             return Gate(GateName.ALONE, GateStatus.WAITING, "cannot renew the Lease", snapshot.at)
+
+        if self.outage.get_seconds_to_confirm(snapshot, member):
+            period = format_duration(snapshot.ensemble.stabilization_period)
+            evidence = f"the lack of a quorum must last for {period}, to rule out an election"
+            return Gate(GateName.QUORUM, GateStatus.WAITING, evidence, snapshot.at)
 
         closed = [gate for gate in self._evaluate_gates(snapshot, member) if not gate.is_open]
         # The PDB's comes last, because any other also explains why it allows no disruption.
@@ -106,6 +109,8 @@ class MemberGates:
     def _evaluate_gates(self, snapshot: RolloutSnapshot, member: Member) -> tuple[Gate, ...]:
         # With a stabilization period of its own, the gate does not wait for DNS caches before the leader.
         options = replace(self._options, dwell=self.stabilization_seconds)
+        if self.outage.get_seconds_to_confirm(snapshot, member) is None:
+            options = replace(options, acknowledged=options.acknowledged - OUTAGE_FAULTS)
         request = replace(
             self._monitor.build_gate_input(member.pod, self._way, options, [self._lease]),
             # A member that does not come up on the new template keeps that template from reaching healthy members.

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.core.zookeeper.types import Member, parse_ordinal
+from zktui.core.zookeeper.types import Member, ServerMode, parse_ordinal
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 
 
@@ -30,11 +30,23 @@ def plan_order(snapshot: RolloutSnapshot, outdated: Sequence[Member], *, on_dele
     if not on_delete:
         return ReplacementOrder(names, _describe_ordinal_order(names, leader))
 
-    broken = [member.pod.name for member in outdated if not snapshot.is_healthy(member)]
+    broken = [member.pod.name for member in _order_unhealthy(snapshot, outdated)]
     healthy = [name for name in names if name not in broken]
     leader_last = sorted(healthy, key=lambda name: name == leader)
     order = (*broken, *leader_last)
     return ReplacementOrder(order, f"Evicted by zktui (OnDelete), leader last: {', '.join(order)}.")
+
+
+def _order_unhealthy(snapshot: RolloutSnapshot, outdated: Sequence[Member]) -> list[Member]:
+    """Those that look for a leader go last, as they may lack only a quorum.
+
+    OrderedReady recreates a pod only once the lower ordinals are Ready.
+    """
+    unhealthy = [member for member in outdated if not snapshot.is_healthy(member)]
+    if snapshot.statefulset.pod_management == "OrderedReady":
+        unhealthy.reverse()
+        return sorted(unhealthy, key=lambda member: member.role is ServerMode.LOOKING and member.pod.ready)
+    return sorted(unhealthy, key=lambda member: member.role is ServerMode.LOOKING)
 
 
 def _describe_ordinal_order(names: Sequence[str], leader: str) -> str:
@@ -46,19 +58,27 @@ def _describe_ordinal_order(names: Sequence[str], leader: str) -> str:
     return f"{order} The leader is not last, which can cause extra elections."
 
 
-def find_member_to_repair(snapshot: RolloutSnapshot, candidates: Sequence[Member], *, rollback: bool) -> Member | None:
-    """Return a broken member that a RollingUpdate has to replace out of order, while the partition is held.
+def list_repairs(snapshot: RolloutSnapshot, outdated: Sequence[Member], *, rollback: bool) -> list[Member]:
+    """Return the broken members that a RollingUpdate has to replace out of order, while the partition is held.
 
     The partition releases the highest ordinal first, which a broken member below it can block forever. A pod below the
     partition is recreated at the current revision. That can help if it runs another revision or runs standalone, and a
-    rollback tries it in any case. The lowest ordinal goes first, because OrderedReady recreates pods in that order.
+    rollback tries it even so. The lowest ordinal goes first, because OrderedReady recreates pods in that order.
     """
-    current = snapshot.statefulset.current_revision
-    for member in sorted(candidates, key=lambda m: parse_ordinal(m.pod.name)):
-        may_help = rollback or member.pod.revision != current or member.report.separate
+    sts = snapshot.statefulset
+    is_parallel = sts.pod_management == "Parallel"
+    if is_parallel and outdated and not outdated[0].pod.ready:
+        # The controller deletes that pod once it is released, whereas a PDB refuses to evict one of several down.
+        return []
+
+    # Under Parallel, members without a quorum get the new template in order, which beats a retry of the current one.
+    retries = rollback and (not is_parallel or snapshot.quorum.health is QuorumHealth.QUORUM)
+    repairs: list[Member] = []
+    for member in reversed(outdated[1:]):
+        may_help = retries or member.pod.revision != sts.current_revision or member.report.separate
         if not snapshot.is_healthy(member) and may_help:
-            return member
-    return None
+            repairs.append(member)
+    return repairs
 
 
 def order_members(snapshot: RolloutSnapshot, outdated: Sequence[Member], *, rollback: bool) -> list[Member]:
@@ -66,8 +86,7 @@ def order_members(snapshot: RolloutSnapshot, outdated: Sequence[Member], *, roll
     if snapshot.statefulset.update_strategy == "OnDelete":
         names = plan_order(snapshot, outdated, on_delete=True).names
         return sorted(outdated, key=lambda member: names.index(member.pod.name))
-    lower = outdated[1:]
-    broken = [member for member in reversed(lower) if find_member_to_repair(snapshot, [member], rollback=rollback)]
+    broken = list_repairs(snapshot, outdated, rollback=rollback)
     return [*broken, *(member for member in outdated if member not in broken)]
 
 
@@ -76,10 +95,10 @@ def describe_order(snapshot: RolloutSnapshot, outdated: Sequence[Member], *, rol
     if not outdated:
         return "No member needs a restart."
     on_delete = snapshot.statefulset.update_strategy == "OnDelete"
-    broken = None if on_delete else find_member_to_repair(snapshot, outdated[1:], rollback=rollback)
-    if broken is None:
+    repairs = [] if on_delete else list_repairs(snapshot, outdated, rollback=rollback)
+    if not repairs:
         return plan_order(snapshot, outdated, on_delete=on_delete).explanation
-    return f"{broken.pod.name} is down, so it restarts first. The others follow, highest ordinal first."
+    return f"{repairs[0].pod.name} is down, so it restarts first. The others follow, highest ordinal first."
 
 
 def is_pod_deleted(snapshot: RolloutSnapshot, name: str, uid: str) -> bool:

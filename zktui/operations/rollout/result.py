@@ -4,6 +4,7 @@ import enum
 
 from msgspec import Struct
 
+from zktui.operations.rollout.detour import Detour
 from zktui.operations.rollout.takeover import (
     Takeover,
 )
@@ -99,6 +100,8 @@ class RolloutResult(Struct, frozen=True):
     """None if the rollout ended before it changed the StatefulSet."""
     is_resumable: bool = True
     """False if the ensemble has split, or if the rest of the rollout can split it."""
+    detour: Detour | None = None
+    """The way on if a member that is down cannot get the new template in the order of the ordinals."""
 
 
 class RolloutAbortedError(Exception):

@@ -16,20 +16,21 @@ from dataclasses import dataclass
 from zktui.core.advice import command_hints
 from zktui.core.diagnosis.facts import NamespacedName
 from zktui.core.interfaces import NoResponse, Rejection
-from zktui.core.kube.finalizers import format_finalizer_hint
 from zktui.core.kube.managers import find_manager
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.kube.unstructured import Unstructured
-from zktui.core.zookeeper.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
-from zktui.core.zookeeper.types import Ensemble, Member, ServerMode, parse_ordinal
+from zktui.core.zookeeper.data_watermark import Watermark, take_watermark
+from zktui.core.zookeeper.ensemble_health import HealthFault
+from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
 from zktui.operations.rollout.apply import ApplyResult
+from zktui.operations.rollout.detour import find_detour
 from zktui.operations.rollout.member_gates import MemberGates
 from zktui.operations.rollout.member_order import (
     describe_order,
     describe_quorum,
-    find_member_to_repair,
     is_pod_deleted,
     list_outdated,
+    list_repairs,
     plan_order,
 )
 from zktui.operations.rollout.partition import (
@@ -43,6 +44,7 @@ from zktui.operations.rollout.preconditions import (
     list_resume_stops,
 )
 from zktui.operations.rollout.progress import RolloutProgress
+from zktui.operations.rollout.rejoin import Departure, RejoinWaiter
 from zktui.operations.rollout.result import (
     ABORT_STATUSES,
     SPLIT_CAUSES,
@@ -59,7 +61,7 @@ from zktui.operations.rollout.takeover import (
 )
 from zktui.operations.rollout.target import RolloutTarget, describe_unchanged
 from zktui.operations.summary import ProgressEvent, ProgressKind
-from zktui.safety.gates.data_loss import format_data_loss_code, is_only_copy
+from zktui.safety.gates.data_loss import is_only_copy
 from zktui.safety.gates.member_health import describe_difference, describe_ending
 from zktui.safety.gates.phrases import describe_budget, describe_sync_state
 from zktui.safety.gates.quorum_rule import is_possibly_serving
@@ -78,6 +80,7 @@ from zktui.util.text import format_count, format_duration, join_names
 
 MEMBER_TIMEOUT = 300.0
 """Seconds for one member to be deleted and rejoin, and for the ensemble to become ready for the next."""
+_DETOUR_CAUSES = (AbortCause.TIMEOUT, AbortCause.NOT_REJOINED, AbortCause.REQUESTED)
 
 
 @dataclass
@@ -143,9 +146,20 @@ class RollingUpdate:
         self._replaced: list[str] = []
         self._moved: set[str] = set()
         """Names of the pods that were deleted, including those that a repair recreated at an older revision."""
-        self._without_quorum: list[tuple[PodKey, Watermark | None]] = []
-        """The pods whose successors run, and can rejoin only once further members have been repaired."""
+        self._absent: list[Departure] = []
+        """The pods whose successors have not rejoined. There are several only while an outage is repaired."""
+        self._rejoins = RejoinWaiter(
+            monitor=self._monitor,
+            gates=self._gates,
+            options=review.options,
+            timeout=timeout,
+            poll=self._poll,
+            sleep=self._sleep_or_stop,
+            check_difference=self._check_difference,
+            emit=self._emit,
+        )
         self._restarting: NamespacedName | None = None
+        self._has_announced_detour = False
         self._min_ordinal = 0
         """The lowest ordinal to replace. The StatefulSet's own partition keeps those below it."""
 
@@ -175,6 +189,9 @@ class RollingUpdate:
             outdated = tuple(member.pod.name for member in last.members if last.is_outdated(member))
         seconds = self._clients.clock.now() - started_at
         min_serving, uncertain = self._progress.min_serving or (None, False)
+        detour = None
+        if last is not None and cause in _DETOUR_CAUSES:
+            detour = find_detour(last, self._target.document)
         changed = self._target.change is not None or applied is not None
         return RolloutResult(
             status=status,
@@ -196,6 +213,7 @@ class RollingUpdate:
             resume_stops=list_resume_stops(last),
             sessions=self._progress.count_sessions() if changed else None,
             is_resumable=cause not in SPLIT_CAUSES and (last is None or is_resumable(last)),
+            detour=detour,
         )
 
     async def _run_with_lease(self, change: Unstructured, applied: ApplyResult | None) -> str:
@@ -232,8 +250,7 @@ class RollingUpdate:
             self._emit(describe_order(snapshot, outdated, rollback=self._rollback), kind=ProgressKind.DETAIL)
         while await self._replace_next():
             pass
-        for pod, watermark in self._without_quorum:
-            await self._wait_for_rejoin(pod, watermark)
+        await self._wait_for_absent_members()
 
         if not on_delete:
             await self._target.patch(build_release_patch(self._target.document))
@@ -262,12 +279,13 @@ class RollingUpdate:
                 attempt.is_deleted = True
                 await self._release_again(snapshot, attempt)
                 self._moved.add(attempt.pod.name)
-                await self._wait_for_rejoin(attempt.pod, attempt.watermark)
+                self._absent.append(Departure(attempt.pod, self._clients.clock.now(), attempt.watermark))
+                await self._wait_for_absent_members()
                 return True
             if self._target.is_current(snapshot) and not list_outdated(snapshot, self._min_ordinal):
                 return False
 
-            timeout = self._timeout + self._gates.stabilization_seconds + snapshot.statefulset.min_ready_seconds
+            timeout = self._timeout + self._gates.get_grace(snapshot)
             if self._should_stop() or self._clients.clock.now() - started_at > timeout:
                 await self._hold_again(attempt)
                 if self._should_stop():
@@ -313,11 +331,23 @@ class RollingUpdate:
             self._check_difference()
 
         if member is not None and gate is not None:
+            self._announce_detour(snapshot)
             self._report_closed_gate(attempt, member.pod.name, gate)
         elif member is not None and self._target.is_current(snapshot):
             await self._release_member(snapshot, member, attempt)
         else:
             attempt.status = snapshot.error or "The StatefulSet controller has not observed the change"
+
+    def _announce_detour(self, snapshot: RolloutSnapshot) -> None:
+        """Spare the user of a repair the timeout, if the rollout waits for a member that it cannot reach."""
+        if self._has_announced_detour or not self._options.accepts(HealthFault.DEGRADED):
+            return
+        if self._gates.outage.is_ongoing and snapshot.statefulset.pod_management == "Parallel":
+            return  # The members above it need no quorum to be replaced.
+        detour = find_detour(snapshot, self._target.document)
+        if detour is not None and not list_repairs(snapshot, list_outdated(snapshot, 0), rollback=self._rollback):
+            self._has_announced_detour = True
+            self._emit(detour.describe())
 
     def _report_closed_gate(self, attempt: _Attempt, member: str, gate: Gate) -> None:
         advice = describe_remedy(gate) if gate.code is not None else gate.remedy
@@ -354,7 +384,7 @@ class RollingUpdate:
 
         # Under OrderedReady the controller waits for an unready pod, even for the one that it has to replace.
         # Without a quorum, it waits for the other pods.
-        stuck = (sts.pod_management == "OrderedReady" and not pod.ready) or self._gates.is_repairing_outage
+        stuck = (sts.pod_management == "OrderedReady" and not pod.ready) or self._gates.outage.is_ongoing
         if on_delete or repair or stuck:
             if attempt.may_evict and not pod.is_terminating:
                 await self._evict(pod, attempt, is_serving=is_possibly_serving(member))
@@ -373,9 +403,8 @@ class RollingUpdate:
         if self._target.partition is None:
             order = plan_order(snapshot, outdated, on_delete=True)
             return snapshot.find_member(order.names[0])
-        highest, *lower = outdated
-        untried = [member for member in lower if member.pod.name not in self._moved]
-        return find_member_to_repair(snapshot, untried, rollback=self._rollback) or highest
+        repairs = list_repairs(snapshot, outdated, rollback=self._rollback)
+        return next((member for member in repairs if member.pod.name not in self._moved), outdated[0])
 
     async def _evict(self, pod: Pod, attempt: _Attempt, *, is_serving: bool) -> None:
         """Send one eviction. It is not repeated if its reply is lost, because the next polls show the outcome."""
@@ -410,50 +439,18 @@ class RollingUpdate:
         attempt.status = status
         attempt.topic = topic
 
-    async def _wait_for_rejoin(self, old: PodKey, watermark: Watermark | None) -> None:
-        """Wait until the pod's successor passes the rejoin check, and the controller counts it as available."""
-        name = old.name
-        self._restarting = (old.namespace, name)
-        started_at = self._clients.clock.now()
-        looking_since: float | None = None
-        while True:
-            snapshot = await self._poll()
-            member = snapshot.find_member(name)
-            successor = member if member is not None and member.pod.uid != old.uid else None
-
-            if successor is not None:
-                self._check_difference()
-                if watermark is not None and (current := take_watermark(successor.report)):
-                    self._check_data(old, compare_watermarks(watermark, current))
-                    watermark = None
-                if self._gates.is_stable(snapshot, successor.pod):
-                    self._record_rejoin(snapshot, successor, started_at)
-                    return
-
-            if not self._awaits_other_repairs(snapshot, successor):
-                looking_since = None
-            elif looking_since is None:
-                looking_since = snapshot.at
-            elif snapshot.at - looking_since >= self._gates.stabilization_seconds:
+    async def _wait_for_absent_members(self) -> None:
+        """Wait until all replaced members have rejoined, the latest first, unless a quorum takes more of them."""
+        while self._absent:
+            departure = self._absent[-1]
+            name = departure.pod.name
+            self._restarting = (departure.pod.namespace, name)
+            rejoin = await self._rejoins.wait(departure, self._min_ordinal)
+            if rejoin is None:
                 self._emit(f"{name} runs, and has no quorum without further members", name)
-                self._without_quorum.append((old, watermark))
                 return
-
-            timeout = self._timeout
-            if successor is not None and self._monitor.has_rejoined(successor.pod):
-                timeout += self._gates.stabilization_seconds + snapshot.statefulset.min_ready_seconds
-            state = self._describe_rejoin_state(snapshot, old)
-            if self._clients.clock.now() - started_at > timeout:
-                message = f"{name} did not rejoin within {format_duration(timeout)}: {state}"
-                raise RolloutAbortedError(AbortCause.NOT_REJOINED, message)
-            self._emit(f"Waiting for {name} to rejoin: {state}", name, ProgressKind.WAIT)
-            await self._sleep_or_stop()
-
-    def _awaits_other_repairs(self, snapshot: RolloutSnapshot, successor: Member | None) -> bool:
-        """Return whether the new server looks for a leader that only the replacement of other members can bring."""
-        if successor is None or successor.role is not ServerMode.LOOKING or not self._gates.is_repairing_outage:
-            return False
-        return any(member is not successor for member in list_outdated(snapshot, self._min_ordinal))
+            self._absent.pop()
+            self._record_rejoin(rejoin.snapshot, rejoin.successor, departure.at)
 
     def _record_rejoin(self, snapshot: RolloutSnapshot, member: Member, started_at: float) -> None:
         name = member.pod.name
@@ -463,26 +460,6 @@ class RollingUpdate:
         state = describe_sync_state(is_compared=self._monitor.compares_data)
         text = f"{name} rejoined, {state} ({format_duration(self._clients.clock.now() - started_at)})"
         self._emit(text + describe_budget(snapshot.cluster_snapshot, member.pod), name)
-
-    def _describe_rejoin_state(self, snapshot: RolloutSnapshot, old: PodKey) -> str:
-        if snapshot.error:
-            return snapshot.error
-        member = snapshot.find_member(old.name)
-        if member is None:
-            return "the replacement pod was not created"
-        if member.pod.uid == old.uid:
-            return f"its old pod is terminating{format_finalizer_hint(member.pod)}"
-        return self._monitor.describe_absence(member.pod)
-
-    def _check_data(self, pod: PodKey, check: DataCheck) -> None:
-        """Report any loss from the only copy of the data. Aborts the rollout unless that loss was acknowledged."""
-        if check.warning:
-            self._emit(f"Warning: {pod.name} may have lost data: {check.warning}.", pod.name)
-        if check.loss and not self._options.accepts(format_data_loss_code(pod)):
-            message = f"{pod.name} has lost data: {check.loss}. Restore it from a backup"
-            raise RolloutAbortedError(AbortCause.DATA_LOSS, message)
-        if check.loss:
-            self._emit(f"{pod.name} has lost data, as acknowledged: {check.loss}.", pod.name)
 
     def _check_difference(self) -> None:
         """Abort the rollout if the members have different data. An undo only warns, since it may remove the cause."""

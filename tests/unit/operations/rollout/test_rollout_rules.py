@@ -33,6 +33,9 @@ def take_snapshot(case, **fields):
 
 
 UPDATE = THREE.statefulset(update_revision="two")
+PARALLEL = UPDATE.statefulset(pod_management="Parallel")
+TWO_DOWN_PARALLEL = PARALLEL.down("zk-0").down("zk-2")
+TWO_DOWN_ORDERED = TWO_DOWN_PARALLEL.statefulset(pod_management="OrderedReady")
 
 
 @for_each(
@@ -129,6 +132,20 @@ def test_suggested_command_accepts_only_what_it_needs(case, given, expected):
         "leader goes last": (UPDATE, ["zk-2", "zk-0", "zk-1"]),
         "broken member goes first": (UPDATE.down("zk-0"), ["zk-0", "zk-2", "zk-1"]),
         "leader that is not Ready goes first": (UPDATE.pod("zk-1", ready=False), ["zk-1", "zk-2", "zk-0"]),
+        "Parallel takes broken members from the top": (TWO_DOWN_PARALLEL, ["zk-2", "zk-0", "zk-1"]),
+        "OrderedReady takes them from the bottom": (TWO_DOWN_ORDERED, ["zk-0", "zk-2", "zk-1"]),
+        "member that only lacks a quorum follows those that are down": (
+            PARALLEL.down("zk-0").down("zk-1").report("zk-2", ServerMode.LOOKING),
+            ["zk-1", "zk-0", "zk-2"],
+        ),
+        "under OrderedReady it does so too if it is Ready": (
+            TWO_DOWN_ORDERED.report("zk-1", ServerMode.LOOKING),
+            ["zk-0", "zk-2", "zk-1"],
+        ),
+        "and keeps its place if it is not": (
+            TWO_DOWN_ORDERED.report("zk-1", ServerMode.LOOKING).pod("zk-1", ready=False),
+            ["zk-0", "zk-1", "zk-2"],
+        ),
         "leader that needs no update is left out": row(UPDATE, min_ordinal=2, expected=["zk-2"]),
     },
     min_ordinal=0,
@@ -143,16 +160,23 @@ def test_order_under_on_delete(case, min_ordinal, expected):
     {
         "rollback repairs no healthy member": row(UPDATE, rollback=True, expected=None),
         "broken member that would come back the same is left alone": (UPDATE.down("zk-0"), None),
-        "rollback repairs the lowest first": row(UPDATE.down("zk-0").down("zk-1"), rollback=True, expected="zk-0"),
+        "rollback repairs the lowest first": row(TWO_DOWN_ORDERED.down("zk-1"), rollback=True, expected="zk-0"),
         "broken member off the current revision is repaired": (UPDATE.down("zk-1").pod("zk-1", labels={}), "zk-1"),
+        "highest member needs no repair": row(UPDATE.down("zk-2"), rollback=True, expected=None),
+        "Parallel repairs a member below a healthy one": row(PARALLEL.down("zk-0"), rollback=True, expected="zk-0"),
+        "Parallel releases a highest member that is down": row(TWO_DOWN_PARALLEL, rollback=True, expected=None),
+        "Parallel does not retry the current revision without a quorum": row(
+            PARALLEL.down("zk-0").down("zk-1"), rollback=True, expected=None
+        ),
+        "OrderedReady repairs the lower one all the same": row(TWO_DOWN_ORDERED, rollback=True, expected="zk-0"),
         "member that runs standalone is repaired": (UPDATE.report("zk-0", ServerMode.STANDALONE), "zk-0"),
     },
     rollback=False,
 )
 def test_member_to_repair(case, rollback, expected):
     snapshot = take_snapshot(case)
-    member = member_order.find_member_to_repair(snapshot, snapshot.members[::-1], rollback=rollback)
-    assert (member and member.pod.name) == expected
+    repairs = member_order.list_repairs(snapshot, snapshot.members[::-1], rollback=rollback)
+    assert next((member.pod.name for member in repairs), None) == expected
 
 
 @for_each(
