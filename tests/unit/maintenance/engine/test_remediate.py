@@ -11,7 +11,6 @@ from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, Po
 from zktui.maintenance.engine.requests.remediate import interpret_reply
 from zktui.maintenance.state.effects import CreateBudget, DeletePod, Remediation, TaintNode
 from zktui.safety.model.errors import RunStartError
-from zktui.safety.model.gate import GateName
 
 
 async def test_member_is_not_discarded_while_another_is_disrupted(
@@ -29,7 +28,7 @@ async def test_member_is_not_discarded_while_another_is_disrupted(
     monkeypatch.setattr(harness.cluster, "list_claims", list_claims)
     monkeypatch.setattr(harness.cluster, "list_volumes", list_volumes)
     harness.world.disruption_targets.add(harness.world.leader)
-    with pytest.raises(RunStartError, match=GateName.ALONE.label):
+    with pytest.raises(RunStartError, match="disrupted by someone else"):
         await harness.run_until_complete(harness.service.remediate(action, action.confirmation))
     assert not any(call.startswith("delete") for call in harness.cluster.calls)
     harness.world.disruption_targets.clear()
