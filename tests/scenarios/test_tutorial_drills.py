@@ -110,7 +110,7 @@ def test_drills_change_nothing_without_confirmation(cluster: ScenarioCluster, ap
         assert result.code == 2, result
         assert "--yes" in result.err
         result = cluster.zktui("drill", *arguments, "--yes", "--read-only")
-        assert result.code == 2, result
+        assert result.code == 3, result
         result = cluster.zktui("drill", *arguments, "--plan", "--read-only")
         assert result.code == 0, result
     unknown = cluster.zktui("drill", "process", "zk-9", "--yes")

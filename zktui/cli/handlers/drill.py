@@ -10,7 +10,7 @@ from zktui.cli.handlers.document import format_for_stdout
 from zktui.cli.handlers.output import echo, echo_event, echo_json, echo_prose, warn
 from zktui.cli.handlers.rollout_common import build_json_object
 from zktui.cli.handlers.select_ensemble import build_ambiguity_error, find_ensembles, is_selected, select_ensemble
-from zktui.cli.handlers.stop_review import JsonFields, present_review
+from zktui.cli.handlers.stop_review import JsonFields, build_start_error, present_review
 from zktui.cli.handlers.where import format_unfinished_drill
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.drills.documents import (
@@ -84,7 +84,9 @@ def require_drills(session: Session, *, plan_only: bool) -> DrillService:
     if session.drills is None:
         raise ZktuiError("Drills need a connection to a Kubernetes cluster.")
     if session.settings.read_only and not plan_only:
-        raise UsageError(session.settings.read_only_reason, "The drill was not started. To see the review, add --plan.")
+        raise BlockedError(
+            session.settings.read_only_reason, "The drill was not started. To see the review, add --plan."
+        )
     return session.drills
 
 
@@ -108,7 +110,7 @@ async def prompt_confirmation(question: str, expected: str, *, yes: bool) -> str
 
 
 async def run_uninterrupted[T](work: Callable[[], Awaitable[T]]) -> T:
-    """Run the drill to its end and return its outcome. Ctrl-C only prints a notice. Raises BlockedError."""
+    """Run the drill to its end and return its outcome. Ctrl-C only prints a notice. Raises ZktuiError."""
 
     def on_interrupt(_: object) -> None:
         warn("A drill cannot be interrupted. It continues until the ensemble recovers or the drill times out.")
@@ -117,7 +119,7 @@ async def run_uninterrupted[T](work: Callable[[], Awaitable[T]]) -> T:
         try:
             return await work()
         except RunStartError as error:
-            raise BlockedError(sanitize(error.message), sanitize(error.hint)) from error
+            raise build_start_error(error) from error
 
 
 def build_event_printer(output: OutputFormat) -> Callable[[JournalEvent], None]:

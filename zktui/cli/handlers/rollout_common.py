@@ -11,7 +11,7 @@ from msgspec import Struct
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.output import LONG_WAIT, ProgressPrinter, echo_prose, warn
 from zktui.cli.handlers.select_ensemble import build_no_ensemble_error, find_ensembles, select_ensemble
-from zktui.cli.handlers.stop_review import build_stop_error
+from zktui.cli.handlers.stop_review import build_start_error, build_stop_error
 from zktui.core.advice import command_hints
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import NoResponse, Rejection, Success
@@ -25,7 +25,7 @@ from zktui.operations.rollout.takeover import Takeover
 from zktui.operations.summary import ProgressEvent, ProgressKind
 from zktui.safety.journal.event import JsonValue
 from zktui.safety.model.client_sessions import JSON_KEY
-from zktui.safety.model.errors import LeaseDeniedError, RunStartError
+from zktui.safety.model.errors import RunStartError
 from zktui.safety.model.options import DEFAULT_OPTIONS, StopOptions
 from zktui.session import Session
 from zktui.util.document import Styled, TextStyle
@@ -35,9 +35,7 @@ from zktui.util.errors import (
     EXIT_FORBIDDEN,
     EXIT_INTERRUPTED,
     EXIT_OK,
-    BlockedError,
     NoEnsembleError,
-    NotPermittedError,
     UsageError,
     ZktuiError,
 )
@@ -160,8 +158,7 @@ async def run_interruptible[T](work: Callable[[Callable[[], bool]], Awaitable[T]
             # The work is never cancelled, because a request in flight must be awaited and reported.
             return await asyncio.ensure_future(work(lambda: bool(signals)))
         except RunStartError as error:
-            error_type = NotPermittedError if isinstance(error, LeaseDeniedError) else BlockedError
-            raise error_type(sanitize(error.message), sanitize(error.hint)) from error
+            raise build_start_error(error) from error
 
 
 def build_progress_printer(options: ChangeOptions) -> Callable[[ProgressEvent], None]:

@@ -8,6 +8,7 @@ from zktui.cli.handlers.output import echo, warn
 from zktui.cli.handlers.plan_json import finding_to_json, gate_to_json
 from zktui.operations.summary import INVALID_REQUEST_CODE, NOT_FOUND_CODE, READ_FAILED_CODE, OperationPreview
 from zktui.safety.journal.event import JsonValue
+from zktui.safety.model.errors import LeaseDeniedError, RunStartError
 from zktui.safety.model.finding import PERMISSION_CODE, Finding, FindingLevel, format_acknowledgment
 from zktui.safety.model.review import Review
 from zktui.util.errors import (
@@ -71,6 +72,12 @@ def build_stop_error(stop: Finding) -> ZktuiError:
     """Return the error, with its exit code, for one stop that no option lifts."""
     error_type = _ERROR_TYPES.get(stop.code, BlockedError)
     return error_type(f"{sanitize(stop.text)}. Nothing was changed.", sanitize(stop.remedy))
+
+
+def build_start_error(error: RunStartError) -> ZktuiError:
+    """Return the error, with its exit code, for an operation that was refused after its review."""
+    error_type = NotPermittedError if isinstance(error, LeaseDeniedError) else BlockedError
+    return error_type(sanitize(error.message), _join_lines(*error.hint.splitlines()))
 
 
 def _get_error_type(review: Review) -> type[ZktuiError]:

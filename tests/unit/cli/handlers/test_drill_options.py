@@ -13,7 +13,7 @@ from zktui.cli.handlers import drill as handler
 from zktui.cli.parser import build_parser
 from zktui.config.settings import Settings
 from zktui.core.interfaces import Rejection
-from zktui.util.errors import BlockedError, UsageError
+from zktui.util.errors import BlockedError
 
 
 @pytest.fixture
@@ -63,7 +63,7 @@ async def test_clear_plan_exits_with_0_and_changes_nothing(tmp_path, run, capsys
 @pytest.mark.parametrize("drill", ["process zk-0", "storage"])
 async def test_read_only_mode_refuses_the_drill_itself(tmp_path, run, drill):
     harness = DrillHarness(tmp_path, read_only=True)
-    with pytest.raises(UsageError, match="--plan"):
+    with pytest.raises(BlockedError, match="--plan"):
         await run(harness, f"{drill} --yes")
     assert_unchanged(harness)
 
