@@ -2,11 +2,10 @@
 
 from collections.abc import Iterable
 
-from zktui.core.zookeeper.ensemble_health import HealthFault, judge_health
-from zktui.core.zookeeper.quorum import evaluate_quorum
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.storage import has_data_on_scratch_volume
+from zktui.safety.gates.rollout_in_progress import list_health_flags
 from zktui.safety.model.finding import VOLATILE_DATA_CODE, format_acknowledgment
 
 JVM_DNS_TTL = 30
@@ -17,7 +16,7 @@ If a member wins an election sooner after its restart, a follower can try its ol
 
 
 def list_resume_flags(inventory: Inventory, checks: Iterable[Check]) -> tuple[str, ...]:
-    health_flags = format_acknowledgment(HealthFault.DEGRADED) if _is_degraded(inventory) else ()
+    health_flags = list_health_flags(inventory.ensemble, inventory.members, inventory.config.value)
     return (*_list_dwell_flags(inventory, checks), *health_flags, *list_resync_flags(inventory))
 
 
@@ -28,14 +27,6 @@ def _list_dwell_flags(inventory: Inventory, checks: Iterable[Check]) -> tuple[st
     if has_long_cache and period < JVM_DNS_TTL:
         return ("--dwell", f"{JVM_DNS_TTL}s")
     return ()
-
-
-def _is_degraded(inventory: Inventory) -> bool:
-    members = inventory.members
-    # At the time of the oldest reply, none of them is stale.
-    polled_at = min((member.report.at for member in members if member.report.has_serving_role), default=0.0)
-    quorum = evaluate_quorum(members, inventory.config.value, polled_at)
-    return judge_health(inventory.ensemble, members, quorum) is HealthFault.DEGRADED
 
 
 def list_resync_flags(inventory: Inventory) -> tuple[str, ...]:

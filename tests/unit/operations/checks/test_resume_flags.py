@@ -33,7 +33,7 @@ def make(*, voters=3, down=0, on_empty_dir=False):
     {
         "healthy ensemble needs none": ({}, []),
         "one member is down": ({"down": 1}, ["--acknowledge degraded"]),
-        "lost quorum is left to the user": ({"down": 2}, []),
+        "fix may restore the quorum": ({"down": 2}, ["--acknowledge no-quorum"]),
         "members resync after the loss of an emptyDir": ({"on_empty_dir": True}, ["--acknowledge emptydir-data"]),
         "loss of the only copy and its outage are left to the user": ({"voters": 1, "on_empty_dir": True}, []),
     }
