@@ -21,7 +21,7 @@ from zktui.safety.gates.foreign_disruptions import find_foreign_disruptions, for
 from zktui.safety.gates.request import GateInput
 from zktui.safety.gates.restart_checks import RESTART_CODES
 from zktui.safety.gates.schedulable import LandingInput
-from zktui.safety.model.finding import GATE_CLOSED_CODE, Finding, FindingLevel
+from zktui.safety.model.finding import GATE_CLOSED_CODE, LATER_GATE_CLOSED_CODE, Finding, FindingLevel
 from zktui.safety.model.gate import Gate, GateName
 from zktui.safety.model.object_names import LEASE_NAME
 from zktui.safety.model.placement import PlannedMember
@@ -29,7 +29,6 @@ from zktui.safety.review.forecast import assume_recovered
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.util.structs import replace
 
-LATER_GATE_CLOSED_CODE = "later-gate-closed"
 _SIMULATED_HOLDER = "this run"
 
 

@@ -124,7 +124,7 @@ def _iter_group_verdicts(
 
     if reason := describe_not_yet_available(statefulset, pods, pod.uid):
         remedy = "Waiting for minReadySeconds to pass"
-        yield Verdict(Rule.SETTLED, Gate(name, GateStatus.WAITING, reason, at, remedy=remedy))
+        yield Verdict(Rule.RECREATION, Gate(name, GateStatus.WAITING, reason, at, remedy=remedy))
 
 
 def _update_reason(snapshot: ClusterSnapshot, ensemble: Ensemble, statefulset: StatefulSet, pods: Sequence[Pod]) -> str:

@@ -87,15 +87,19 @@ def describe_rollout_holder(snapshot: ClusterSnapshot, ensemble: Ensemble) -> st
     return describe_holder(lease) if is_rollout else ""
 
 
+def list_health_flags(ensemble: Ensemble, members: Sequence[Member], config: EnsembleConfig | None) -> tuple[str, ...]:
+    """Return the arguments that a rollout needs while the ensemble is not healthy."""
+    # At the time of the oldest reply, none of them is stale.
+    polled_at = min((member.report.at for member in members if member.report.has_serving_role), default=0.0)
+    fault = judge_health(ensemble, members, evaluate_quorum(members, config, polled_at))
+    return format_acknowledgment(fault) if members and fault is not None else ()
+
+
 def format_continue_command(
     verb: str, ensemble: Ensemble, members: Sequence[Member], config: EnsembleConfig | None
 ) -> str:
     """Return `zktui rollout resume` or `undo`, with the code that both need while the ensemble is not healthy."""
-    flags: tuple[str, ...] = ()
-    if members:
-        quorum = evaluate_quorum(members, config, min(member.report.at for member in members))
-        if fault := judge_health(ensemble, members, quorum):
-            flags = format_acknowledgment(fault)
+    flags = list_health_flags(ensemble, members, config)
     return command_hints.format_zktui("rollout", verb, ensemble.statefulset.name, *flags, namespace=ensemble.namespace)
 
 

@@ -37,7 +37,7 @@ class Way(enum.Enum):
 
     @property
     def can_wait(self) -> bool:
-        """Whether the operation starts although a gate is blocked. It can be resumed, and may itself open the gate."""
+        """Whether the operation waits for another member that is down, because it can be resumed."""
         return self is Way.DRAIN or self.is_rollout
 
     @property

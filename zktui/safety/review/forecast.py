@@ -5,25 +5,48 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from zktui.core.kube.objects import DisruptionBudget, Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode, VoterView
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.safety.snapshot.next_revision import assume_release
+from zktui.safety.snapshot.scheduling.placement import find_placement
+from zktui.safety.snapshot.scheduling.scheduling_state import build_scheduling_state
 from zktui.util.structs import replace
 
 
 def assume_recovered(
-    snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], moved: Collection[str], *, keeps_nodes: bool = False
+    snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble], moved: Collection[str]
 ) -> ClusterSnapshot:
-    """Assume that the members of these UIDs are healthy, and that minReadySeconds has passed.
-
-    They have left their nodes, unless `keeps_nodes` is set.
-    """
+    """Assume that the members of these UIDs are healthy on other nodes, and that minReadySeconds has passed."""
     moved_pods = [pod for pod in snapshot.list_member_pods(ensembles) if pod.uid in moved]
     configs = {key: replace(read, value=_recover_config(read.value, moved)) for key, read in snapshot.configs.items()}
     return replace(
         snapshot,
-        pods=_change_objects(snapshot.pods, lambda pod: _recover_pod(pod, moved, keeps_node=keeps_nodes)),
+        pods=_change_objects(snapshot.pods, lambda pod: _recover_pod(pod, moved)),
         reports={uid: _recover_report(report, moved, snapshot.at) for uid, report in snapshot.reports.items()},
         configs=configs,
         budgets=_change_objects(snapshot.budgets, lambda budget: _recover_budget(budget, moved_pods)),
         statefulsets=_change_objects(snapshot.statefulsets, lambda owner: replace(owner, min_ready_seconds=0)),
+    )
+
+
+def assume_replaced(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> ClusterSnapshot:
+    """Assume that a rollout has replaced the member, and that its new pod is healthy and takes up room.
+
+    The new pod is taken to stay on the member's node if it fits there.
+    """
+    state = build_scheduling_state(assume_release(snapshot, ensemble))
+    running = replace(_recover_pod(pod, (pod.uid,)), node=pod.node)
+    nodes = find_placement(running, state).nodes
+    node = pod.node if pod.node in nodes or not nodes else nodes[0]
+    successor = replace(state.build_successor(running), node=node)
+
+    def succeed(other: Pod) -> Pod:
+        return successor if other.uid == pod.uid else other
+
+    recovered = assume_recovered(snapshot, (ensemble,), (pod.uid,))
+    return replace(
+        recovered,
+        pods=_change_objects(recovered.pods, succeed),
+        pods_by_node=_change_objects(recovered.pods_by_node, succeed),
+        pods_by_query=_change_objects(recovered.pods_by_query, succeed),
     )
 
 
@@ -38,11 +61,10 @@ def _change_objects[K, T](
     return changed
 
 
-def _recover_pod(pod: Pod, moved: Collection[str], *, keeps_node: bool) -> Pod:
+def _recover_pod(pod: Pod, moved: Collection[str]) -> Pod:
     if pod.uid not in moved:
         return pod
-    node = pod.node if keeps_node else ""
-    return replace(pod, node=node, phase="Running", ready=True, deleting_since=None, disruption_target="")
+    return replace(pod, node="", phase="Running", ready=True, deleting_since=None, disruption_target="")
 
 
 def _recover_report(report: MemberReport, moved: Collection[str], now: float) -> MemberReport:

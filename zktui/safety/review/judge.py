@@ -4,6 +4,7 @@ A drain's planner calls the same findings and gates, for one node after another.
 """
 
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.ensemble_health import HealthFault
@@ -17,8 +18,8 @@ from zktui.safety.gates.restart_checks import RESTART_CODES, check_restart_facts
 from zktui.safety.gates.return_in_place import iter_data_losses
 from zktui.safety.gates.splits import find_final_stop
 from zktui.safety.lease.lock import LeaseLock
-from zktui.safety.model.acknowledgment import to_warning
-from zktui.safety.model.finding import DISRUPTION_CODE, Finding, FindingLevel
+from zktui.safety.model.acknowledgment import require_acknowledgment, to_warning
+from zktui.safety.model.finding import DISRUPTION_CODE, LATER_GATE_CLOSED_CODE, Finding, FindingLevel
 from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.safety.model.options import DEFAULT_OPTIONS
 from zktui.safety.model.review import Review
@@ -26,8 +27,8 @@ from zktui.safety.model.ways import Rule, Way, find_rule
 from zktui.safety.monitor.member_monitor import MemberMonitor
 from zktui.safety.review.clients import assess_client_impact, check_sessions
 from zktui.safety.review.ensemble import check_data_size, check_ensemble
-from zktui.safety.review.forecast import assume_recovered
-from zktui.safety.review.gate_findings import build_gate_stop, find_budget_refusal
+from zktui.safety.review.forecast import assume_replaced
+from zktui.safety.review.gate_findings import build_gate_stop, describe_remedy, find_budget_refusal
 from zktui.safety.review.request import StopRequest
 from zktui.safety.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.safety.snapshot.next_revision import assume_template
@@ -66,7 +67,7 @@ def judge_stop(
     inputs = [monitor.build_gate_input(pod, request.way, request.options, locks) for pod in pods]
     first = replace(inputs[0], accepted_disruptions=review.accepted_disruptions)
     review = replace(review, gates=evaluate_gates(snapshot, first, monitor.now()))
-    return _add_closed_gates(review, snapshot, inputs, monitor.now())
+    return _add_closed_gates(review, request, snapshot, inputs, monitor.now())
 
 
 def _list_findings(
@@ -100,59 +101,84 @@ def iter_member_findings(
         yield from check_sessions(snapshot, ensemble, assess_client_impact(serving, DEFAULT_OPTIONS))
 
 
-def _add_closed_gates(review: Review, snapshot: ClusterSnapshot, inputs: Sequence[GateInput], now: float) -> Review:
+class _ClosedGate(NamedTuple):
+    rule: Rule | None
+    gate: Gate
+    is_first: bool
+    """Whether it holds back the first member, so that nothing would be stopped."""
+
+
+def _add_closed_gates(
+    review: Review, request: StopRequest, snapshot: ClusterSnapshot, inputs: Sequence[GateInput], now: float
+) -> Review:
     """Add each closed gate that no finding stands for: as a stop, or as a gate that the operation would wait for."""
-    first = inputs[0]
     codes = {finding.code for finding in review.findings if finding.needs_acknowledgment}
     blocked_rules = {find_rule(finding.code) for finding in review.blockers} - {None}
 
-    stops: list[Finding] = []
-    closed: list[Verdict] = []
-    for verdict in _iter_closed_verdicts(review, snapshot, inputs, now):
-        rule, gate = verdict
-        if gate.code in codes or rule in blocked_rules:
+    risks: list[Finding] = []
+    closed: list[_ClosedGate] = []
+    for item in _iter_closed_gates(review, snapshot, inputs, now):
+        gate = item.gate
+        if gate.code in codes or item.rule in blocked_rules:
             continue
         if gate.code is not None and gate.status is GateStatus.BLOCKED:
-            stops.append(build_gate_stop(gate))
+            risks.append(build_gate_stop(gate))
         elif gate.code is None or not review.options.accepts(gate.code):
-            closed.append(verdict)
-    review = review.add(dict.fromkeys(stops))
+            closed.append(item)
+    review = review.add(dict.fromkeys(risks))
 
+    first = inputs[0]
     member = next(member for member in snapshot.list_members(first.ensemble) if member.pod.uid == first.pod.uid)
-    if first.way is Way.EVICTION:
-        gates = [verdict.gate for verdict in closed]
+    if request.way is Way.EVICTION:
+        gates = [item.gate for item in closed]
         if refusal := find_budget_refusal(snapshot, member, gates, has_stops=bool(review.problems)):
-            review = review.add((refusal,))
-            closed = []
+            return _drop_health_warning(review.add((refusal,)))
 
-    closed.sort(key=lambda verdict: verdict.gate.name is not GateName.QUORUM)
-    blocking = [verdict for verdict in closed if verdict.gate.status is GateStatus.BLOCKED and not first.way.can_wait]
-    review = review.add(dict.fromkeys(build_gate_stop(gate, rule) for rule, gate in blocking))
-    review = replace(review, waiting_gates=_keep_first_of_each([v.gate for v in closed if v not in blocking]))
+    closed.sort(key=lambda item: item.gate.name is not GateName.QUORUM)
+    stops = [(item, _build_stop(item, request)) for item in _keep_first_of_each_rule(closed)]
+    review = review.add(stop for _, stop in stops if stop is not None)
+    review = replace(review, waiting_gates=_keep_first_of_each([item.gate for item, stop in stops if stop is None]))
 
-    explains_health = any(rule is Rule.OTHER_VOTERS for rule, _ in blocking) or not is_possibly_serving(member)
-    return _drop_health_warning(review) if explains_health else review
+    lacks_voters = any(item.rule is Rule.OTHER_VOTERS and stop is not None for item, stop in stops)
+    return _drop_health_warning(review) if lacks_voters or not is_possibly_serving(member) else review
 
 
-def _iter_closed_verdicts(
+def _build_stop(item: _ClosedGate, request: StopRequest) -> Finding | None:
+    """Return the stop for a closed gate that has no code, or None if the operation starts and waits for it."""
+    # A rollback is worth its change of the template alone, and the other objects of a deploy may open the gate.
+    if (
+        item.gate.status is not GateStatus.BLOCKED
+        or request.way is Way.ROLLBACK
+        or request.replacement.changes_other_objects
+    ):
+        return None
+    if item.is_first or not request.way.is_rollout:
+        return build_gate_stop(item.gate, item.rule)
+
+    text = f"The rollout would replace a member, and then get stuck: {item.gate.evidence}"
+    stop = Finding.to_block(LATER_GATE_CLOSED_CODE, text, describe_remedy(item.gate))
+    return require_acknowledgment(stop, acknowledged=())
+
+
+def _iter_closed_gates(
     review: Review, snapshot: ClusterSnapshot, inputs: Sequence[GateInput], now: float
-) -> Iterator[Verdict]:
+) -> Iterator[_ClosedGate]:
     """Yield the closed gates of each member, once the findings are acknowledged and the earlier members are back."""
     codes = RESTART_CODES.union(finding.code for finding in review.findings if finding.needs_acknowledgment)
     options = review.options.acknowledge(codes)
     disruptions = review.disruptions if DISRUPTION_CODE in codes else frozenset[str]()
     ensemble = inputs[0].ensemble
     has_leader = snapshot.find_leader(ensemble) is not None
+    pods = {pod.uid: pod for pod in snapshot.get_member_pods(ensemble)}
 
-    for index, request in enumerate(inputs):
-        expected = snapshot
-        if index and request.way.is_rollout:
-            earlier = {other.pod.uid for other in inputs[:index]}
-            expected = assume_recovered(snapshot, (ensemble,), earlier, keeps_nodes=True)
+    for request in inputs:
+        is_first = request is inputs[0]
         assumed = replace(request, options=options, accepted_disruptions=disruptions)
-        for verdict in list_verdicts(expected, assumed, now):
-            if not verdict.gate.is_open and (not index or _is_foreseeable(verdict, has_leader=has_leader)):
-                yield verdict
+        for verdict in list_verdicts(snapshot, assumed, now):
+            if not verdict.gate.is_open and (is_first or _is_foreseeable(verdict, has_leader=has_leader)):
+                yield _ClosedGate(verdict.rule, verdict.gate, is_first)
+        if request.way.is_rollout:
+            snapshot = assume_replaced(snapshot, ensemble, pods[request.pod.uid])
 
 
 def _is_foreseeable(verdict: Verdict, *, has_leader: bool) -> bool:
@@ -160,6 +186,14 @@ def _is_foreseeable(verdict: Verdict, *, has_leader: bool) -> bool:
     if verdict.rule is Rule.OTHER_VOTERS:
         return has_leader
     return verdict.gate.status is GateStatus.BLOCKED
+
+
+def _keep_first_of_each_rule(closed: Sequence[_ClosedGate]) -> list[_ClosedGate]:
+    """One cause, such as a member that is down, closes the same gate for every member."""
+    by_rule: dict[tuple[GateName, Rule | None, GateStatus], _ClosedGate] = {}
+    for item in closed:
+        by_rule.setdefault((item.gate.name, item.rule, item.gate.status), item)
+    return list(by_rule.values())
 
 
 def _keep_first_of_each(gates: Sequence[Gate]) -> tuple[Gate, ...]:

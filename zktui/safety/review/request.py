@@ -28,6 +28,11 @@ class Replacement(Struct, frozen=True):
     repairs: frozenset[str] = frozenset()
     """The codes of the stops whose cause the change may remove. They only warn, and the gates decide later."""
 
+    @property
+    def changes_other_objects(self) -> bool:
+        """Whether other objects than the StatefulSet change before the first member is stopped."""
+        return any(item.kind != "StatefulSet" for item in self.applied)
+
 
 class StopRequest(Struct, frozen=True):
     way: Way

@@ -92,7 +92,12 @@ def expect(eviction, revision=None, rollback=None, signal=""):
         "a lower ordinal is down under OrderedReady": row(
             world={"replicas": 5, "max_unavailable": 2},
             fault=crash("zk-0"),
-            expected=expect("!not-recreated !too-few-voters", "degraded ~quorum ~return", signal="!too-few-voters"),
+            expected=expect(
+                "!not-recreated !too-few-voters",
+                "!not-recreated degraded ~quorum",
+                "degraded ~quorum ~return",
+                signal="!too-few-voters",
+            ),
         ),
     },
     world={},
@@ -127,6 +132,14 @@ async def test_rollout_shows_the_stop_of_its_last_member_before_it_begins(tmp_pa
     names = ("zk-2", "zk-1", "zk-0")
     assert summarize(await review(harness, Way.REVISION, names=names)) == "no-return:default/zk-0"
     assert (await review(harness, Way.REVISION, "no-return:default/zk-0", names=names)).is_clear
+
+
+async def test_rollout_that_would_get_stuck_at_a_later_member_needs_acknowledgment(tmp_path):
+    harness = RestartHarness(tmp_path)
+    harness.world.nodes["node-1"].ready = False
+    names = ("zk-2", "zk-1", "zk-0")
+    assert "later-gate-closed" in (await review(harness, Way.REVISION, names=names)).missing_codes
+    assert "later-gate-closed" not in (await review(harness, Way.ROLLBACK, names=names)).missing_codes
 
 
 async def test_rollout_expects_its_earlier_members_to_come_back(tmp_path):
