@@ -12,7 +12,7 @@ from typing import NamedTuple
 from zktui.core.kube.labels import Labels
 from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.kube.pod_labels import build_lasting_selector
-from zktui.core.zookeeper.server_address import is_wildcard_host, normalize_host
+from zktui.core.zookeeper.server_address import host_names_pod, is_wildcard_host, normalize_host
 from zktui.core.zookeeper.timing import find_slowest_timing
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberSlot, Server, ServerRole, VoterView
 from zktui.util.structs import replace
@@ -27,7 +27,7 @@ class OwnerGroup(NamedTuple):
     ensemble: Ensemble
     pods: tuple[Pod, ...] = ()
     config: EnsembleConfig | None = None
-    """None if no membership was reported. Such a group is merged with others only by a user override."""
+    """None if no membership was reported. Such a group joins the one whose server lines name its pods."""
 
 
 class MergedEnsemble(NamedTuple):
@@ -78,8 +78,14 @@ def _belong_together(first: OwnerGroup, second: OwnerGroup) -> bool:
     if first_override is not None and second_override is not None:
         return first_override.value == second_override.value
     if first.config is None or second.config is None:
-        return False
+        return _names_pod_of(first, second) or _names_pod_of(second, first)
     return _is_same_membership(_get_addresses(first, first.config), _get_addresses(second, second.config))
+
+
+def _names_pod_of(first: OwnerGroup, second: OwnerGroup) -> bool:
+    """An IP address would prove nothing: with hostNetwork, the members of several ensembles share it."""
+    servers = first.config.servers if first.config is not None else ()
+    return any(host_names_pod(server.host, pod) for server in servers for pod in second.pods)
 
 
 def is_same_ensemble(first: MergedEnsemble, second: MergedEnsemble) -> bool:

@@ -45,19 +45,25 @@ def parse_dns_route(host: str, namespace: str, services: Collection[str]) -> Dns
 
 
 def host_matches_pod(host: str, pod: Pod) -> bool:
-    """Return whether `host` is the pod's IP address in any notation, or has the pod's name as its first label."""
-    return _host_matches(host, pod.ip, pod.name, pod.namespace)
-
-
-@lru_cache(maxsize=4096)  # every view repeats this for each member and server line
-def _host_matches(host: str, ip: str, name: str, namespace: str) -> bool:
-    if ip and host == ip:
-        return True
+    """Return whether `host` is the pod's IP address in any notation, or names the pod."""
     address = _parse_ip(host)
-    if address is not None and address == _parse_ip(ip):
-        return True
+    return host_names_pod(host, pod) if address is None else address == _parse_ip(pod.ip)
+
+
+def host_names_pod(host: str, pod: Pod) -> bool:
+    """Return whether `host` starts with the pod's name, or is a name that the pod of a Deployment answers to.
+
+    Such a pod has a random name. It sets `hostname` and `subdomain`, or has a Service with the Deployment's name.
+    """
     labels = host.split(".")  # POD.SERVICE.NAMESPACE
-    return labels[0] == name and (len(labels) < 3 or labels[2] == namespace)
+    if labels[0] == pod.name:
+        return len(labels) < 3 or labels[2] == pod.namespace
+
+    kind, workload = pod.workload
+    if kind != "Deployment" or labels[0] not in (pod.hostname, workload):
+        return False
+    route = parse_dns_route(host, pod.namespace, (pod.subdomain,))
+    return route in (DnsRoute(pod.subdomain, pod.hostname), DnsRoute(workload))
 
 
 def is_wildcard_host(host: str) -> bool:
@@ -70,7 +76,7 @@ def is_ip_address(host: str) -> bool:
     return _parse_ip(host) is not None
 
 
-@lru_cache(maxsize=4096)  # as above
+@lru_cache(maxsize=4096)  # every view repeats this for each member and server line
 def normalize_host(host: str, namespace: str) -> str:
     """Return one canonical form for all spellings of a host.
 

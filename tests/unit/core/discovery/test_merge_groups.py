@@ -40,12 +40,25 @@ def test_three_deployments_with_same_membership_are_one_ensemble() -> None:
     assert [server.myid for server in merged.config.voters] == [1, 2, 3]
 
 
-def test_group_without_config_is_not_merged() -> None:
-    config = make_config("zoo1", "zoo2", "zoo3")
-    assert summarize_merge(make_owner_groups(ZOO_PODS, config, None, config)) == [
-        ("zoo", ["zoo1-5d9-x", "zoo3-5d9-x"]),
-        ("zoo2", ["zoo2-5d9-x"]),
-    ]
+def merge_with_silent_member(host: str) -> tuple[MergedEnsemble, ...]:
+    silent = replace(ZOO_PODS[1], hostname="second", subdomain="peers", ip="10.0.0.2")
+    config = make_config("zoo1", host, "zoo3")
+    return merge_owner_groups(make_owner_groups([ZOO_PODS[0], silent, ZOO_PODS[2]], config, None, config))
+
+
+@pytest.mark.parametrize(
+    "host", ["zoo2", "zoo2.default", "zoo2.default.svc.cluster.local", "second.peers", "second.peers.default.svc"]
+)
+def test_group_without_config_joins_the_ensemble_that_names_its_pod(host: str) -> None:
+    (merged,) = merge_with_silent_member(host)
+    assert merged.config.find_server(merged.pods[1], merged.pods).myid == 2
+
+
+@pytest.mark.parametrize(
+    "host", ["other", "zoo2.staging.svc", "zoo2.example.com", "second", "second.others.default.svc", "10.0.0.2"]
+)
+def test_group_without_config_stays_apart_if_no_line_names_its_pod(host: str) -> None:
+    assert [merged.ensemble.name for merged in merge_with_silent_member(host)] == ["zoo", "zoo2"]
 
 
 @pytest.mark.parametrize(
