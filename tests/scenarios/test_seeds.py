@@ -31,7 +31,7 @@ KEPT_SEEDS = [
 KEPT_OPERATIONS = [
     pytest.param(21, Operation.RESTART, Owner.STATEFULSET, id="restart-under-ordered-ready"),
     pytest.param(42, Operation.ROLLOUT, Owner.STATEFULSET, id="rolling-restart"),
-    pytest.param(55, Operation.DRILL, Owner.STATEFULSET, id="drill-under-a-closed-pdb"),
+    pytest.param(55, Operation.DRILL, Owner.DEPLOYMENTS, id="drill-of-a-deployment-under-a-closed-pdb"),
 ]
 
 

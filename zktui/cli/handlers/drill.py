@@ -11,6 +11,7 @@ from zktui.cli.handlers.output import echo, echo_event, echo_json, echo_prose, w
 from zktui.cli.handlers.rollout_common import build_json_object
 from zktui.cli.handlers.select_ensemble import build_ambiguity_error, find_ensembles, is_selected, select_ensemble
 from zktui.cli.handlers.stop_review import JsonFields, build_start_error, present_review
+from zktui.cli.handlers.sync import sync_or_warn
 from zktui.cli.handlers.where import format_unfinished_drill
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.drills.documents import (
@@ -46,6 +47,7 @@ class ProcessDrillRequest(Struct, frozen=True):
 async def run_process_drill(session: Session, request: ProcessDrillRequest) -> int:
     """Stop one member's server and follow its recovery. Return 0 if it rejoins, otherwise 1. Raises ZktuiError."""
     drills = require_drills(session, plan_only=request.plan_only)
+    await sync_or_warn(session, "the review may be incomplete")
     view = await select_ensemble(session, member=request.member)
     review = await drills.review_process(view.ensemble, request.member, request.options)
     if (exit_code := _present(build_process_preview(review), view.ensemble, request)) is not None:
@@ -160,6 +162,7 @@ async def run_storage_drill(session: Session, request: StorageDrillRequest) -> i
             warn(format_unfinished_drill(drill))
         return EXIT_BLOCKED
 
+    await sync_or_warn(session, "the review may be incomplete")
     view = await select_ensemble(session)
     review = await drills.review_storage(view.ensemble, request.options, orphan=request.orphan)
     if (exit_code := _present(build_storage_preview(review), view.ensemble, request)) is not None:

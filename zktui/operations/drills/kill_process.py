@@ -70,6 +70,8 @@ async def _find_server_process(clients: DrillClients, ensemble: Ensemble, pod: P
     reply = await clients.executor.run(pod.key, container, PROCESSES_COMMAND, timeout=COMMAND_TIMEOUT)
     if not isinstance(reply, Success):
         is_denied = isinstance(reply, Rejection) and reply.is_forbidden
+        if not is_denied and pod.reason:
+            return Finding.to_block(DRILL_CODE, f"{pod.name} is down ({pod.reason}), so it has no process to kill")
         reason = reply.message if isinstance(reply, Rejection) else reply.error
         code = PERMISSION_CODE if is_denied else DRILL_CODE
         return Finding.to_block(code, f"Cannot list the processes in {pod.name}: {reason}")

@@ -24,6 +24,7 @@ def run(monkeypatch):
         settings = Settings(read_only=harness.drills.read_only)
         session = Mock(settings=settings, drills=harness.drills)
         view = Mock(ensemble=harness.world.get_ensemble())
+        monkeypatch.setattr(handler, "sync_or_warn", AsyncMock())
         monkeypatch.setattr(handler, "select_ensemble", AsyncMock(return_value=view))
         monkeypatch.setattr(handler, "is_selected", lambda *_: True)
         monkeypatch.setattr(command, "run_with_session", lambda _, work: work(session))

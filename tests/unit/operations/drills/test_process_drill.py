@@ -6,6 +6,7 @@ import math
 from pathlib import Path
 from typing import Any
 from unittest import mock
+from unittest.mock import AsyncMock
 
 import pytest
 from msgspec.structs import replace
@@ -25,6 +26,7 @@ from zktui.safety.model.gate import Gate, GateName, GateStatus
 from zktui.safety.model.object_names import LEASE_NAME, RUN_ANNOTATION
 from zktui.safety.model.review import Review
 from zktui.safety.model.ways import Way
+from zktui.safety.monitor.member_monitor import MemberMonitor
 from zktui.safety.review.request import StopRequest
 from zktui.safety.review.reviewer import StopReviewer
 from zktui.safety.snapshot.member_queries import POLL_TIMEOUT
@@ -353,3 +355,12 @@ async def test_full_disk_after_the_kill_does_not_end_the_watch(tmp_path, monkeyp
     await run_process_drill(harness, harness.follower)
     assert fail.called
     assert "143" in describe_restart(harness)
+
+
+async def test_member_that_is_down_has_no_process_to_kill(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = DrillHarness(tmp_path)
+    find_pod = MemberMonitor.find_pod
+    monkeypatch.setattr(MemberMonitor, "find_pod", lambda *args: replace(find_pod(*args), reason="CrashLoopBackOff"))
+    harness.executor.run = AsyncMock(return_value=Rejection(500, "InternalError", "container not found", 0.0))
+    review = await review_drill(harness, harness.follower)
+    assert f"{harness.follower} is down (CrashLoopBackOff), so it has no process" in review.safety.blockers[-1].text
