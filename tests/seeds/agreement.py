@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 
 from tests.seeds.plans import Review, list_blockers, list_closed_gates
-from tests.seeds.spec import Operation, SeedSpec, get_member_name
+from tests.seeds.spec import LateChange, Operation, SeedSpec, get_member_name
 from zktui.safety.model.ways import Case, Effect, Rule, Way, find_rule
 
 ReviewSource = Callable[[Operation, str], Review]
@@ -121,9 +121,14 @@ class _Comparison:
     def _may_accept(self, operation: Operation, member: str, rule: Rule) -> bool:
         if operation is Operation.DRILL and rule in DATA_RULES:
             return True
+        if operation is Operation.DRAIN and rule is Rule.ROOM and self._is_cordoned(member):
+            return True  # Case.KEPT_OFF_BY_CORDON. The drain may still object, if more than the cordon is in the way.
         if operation is Operation.ROLLOUT and rule in REPAIRABLE_RULES and self._is_down_member_first():
             return True
         return self._is_exempt(operation, member, rule)
+
+    def _is_cordoned(self, member: str) -> bool:
+        return self.spec.late_changes.get(self.spec.members[member]) is LateChange.CORDON
 
     def _is_down_member_first(self) -> bool:
         """Only under OnDelete can a rollout choose the order."""

@@ -7,7 +7,7 @@ import pytest
 from tests.seeds.agreement import RULES_BY_GATE, find_disagreements
 from tests.seeds.generate import generate
 from tests.seeds.plans import Review
-from tests.seeds.spec import Operation, Owner, Workload
+from tests.seeds.spec import LateChange, Operation, Owner, Workload
 from tests.unit.harness.seed_plans import make_finding, make_operation_plan, make_plan
 from zktui.safety.model.gate import GateName
 
@@ -16,6 +16,7 @@ SPEC = replace(
     ensemble=Workload("zk", 10, ("a", "b", "c")),
     down_member=None,
     target=0,
+    late_changes={},
 )
 CLEAR = Review(make_operation_plan())
 
@@ -50,6 +51,10 @@ ON_DELETE = replace(SPEC, updates_on_delete=True)
 AGREEMENTS = {
     "all accept": {},
     "only the drill is exempt from the room": {"drain": NO_RETURN, "restart": NO_RETURN, "rollout": NO_RETURN},
+    "a drain only warns of a cordon": {
+        "spec": replace(SPEC, late_changes={"a": LateChange.CORDON}),
+        **dict.fromkeys(["restart", "rollout"], NO_RETURN),
+    },
     "a rollout evicts nobody": CLOSED_BUDGET,
     "a rollout objects to another member": {"rollout": asks("no-return:ns/zk-1")},
     "a rollout's objection holds for another member": {

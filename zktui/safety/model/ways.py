@@ -57,7 +57,10 @@ class Effect(enum.Enum):
 
 
 class Case(enum.Enum):
-    """A circumstance on which an exemption depends. `gates.cases` finds those that hold."""
+    """A circumstance on which an exemption depends. `gates.cases` finds those that hold.
+
+    Only a drain knows when its node is uncordoned, so `gates.outlook` judges `KEPT_OFF_BY_CORDON`.
+    """
 
     NOT_SERVING = "the member does not report that it serves"
     DOWN = "the member is certainly not serving"
@@ -65,6 +68,7 @@ class Case(enum.Enum):
     NOT_EVICTED = "the strategy is `RollingUpdate` or the member is down"
     BLOCKS_UPDATE = "an update waits for this very pod"
     BLOCKS_LAST_STEP = "an update waits for this very pod, and no other pod is outdated"
+    KEPT_OFF_BY_CORDON = "only the cordon keeps the member off its own node"
 
 
 class Exemption(Struct, frozen=True):
@@ -214,7 +218,16 @@ class Rule(enum.Enum):
     ROOM = RuleSpec(
         "A node takes the new pod",
         ("no-return", "placement-unknown"),
-        (_SIGNAL_SKIPS, Exemption((Way.VOLUME,), Effect.SKIP, _NO_OTHER_WAY_BACK)),
+        (
+            Exemption(
+                (Way.DRAIN,),
+                Effect.WARN,
+                "The cordon is part of the maintenance. The review says until when the member stays Pending.",
+                Case.KEPT_OFF_BY_CORDON,
+            ),
+            _SIGNAL_SKIPS,
+            Exemption((Way.VOLUME,), Effect.SKIP, _NO_OTHER_WAY_BACK),
+        ),
     )
     ONLY_COPY = RuleSpec("No data is lost for good", ("data-loss",))
     RESYNC = RuleSpec(

@@ -179,9 +179,10 @@ def test_no_way_is_exempt_from(rule):
     assert {Stop(way, frozenset(Case)).get_effect(rule) for way in Way} == {None}
 
 
-def test_drain_is_exempt_only_from_needing_all_members_and_a_container_restart():
+def test_drain_has_only_these_exemptions():
     effects = {rule: Stop(Way.DRAIN, frozenset(Case)).get_effect(rule) for rule in Rule}
     assert {rule: effect for rule, effect in effects.items() if effect} == {
         Rule.ALL_UP: Effect.WARN,
         Rule.CONTAINER_RESTART: Effect.SKIP,
+        Rule.ROOM: Effect.WARN,
     }
