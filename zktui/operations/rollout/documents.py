@@ -316,7 +316,7 @@ def _build_rollout_steps(
     note = None
     if result.resume_stops and any(step.restarts_members for step in steps):
         reasons = " ".join(to_sentence(stop.text) for stop in result.resume_stops)
-        note = Paragraph(f"The options accept this: {reasons} Each restart is still checked.", indent=1)
+        note = Paragraph(f"{reasons} The options above accept that. Each restart is still checked.", indent=1)
     return build_next_steps(commands), build_section("", note)
 
 

@@ -91,6 +91,10 @@ _SINGLE = (Way.EVICTION, Way.SIGNAL)
 _WITHOUT_EVICTION = (Way.SIGNAL, Way.VOLUME, Way.STATEFULSET)
 
 _NO_SAY = "A PDB governs only evictions."
+_CONTROLLER_DELETES = (
+    "The controller deletes pods regardless of a PDB. If the PDB refuses the eviction of a member that is down, the "
+    "rollout prints the command that deletes its pod, and waits."
+)
 _OTHER_TOOLS = "A PDB governs only evictions, but the lack of one leaves other tools free to evict."
 _MAY_REPAIR = "The new template may be the repair. Each member must still pass the other rules."
 _NO_QUORUM_TO_LOSE = "No quorum depends on the member, and its restart may restore one."
@@ -112,7 +116,7 @@ class Rule(enum.Enum):
         "The PDB allows a disruption",
         ("budget-closed", "budgets-unknown", "two-budgets", "always-allow"),
         (
-            Exemption((Way.REVISION,), Effect.SKIP, _NO_SAY, Case.NOT_EVICTED),
+            Exemption((Way.REVISION,), Effect.SKIP, _CONTROLLER_DELETES, Case.NOT_EVICTED),
             Exemption((Way.ROLLBACK,), Effect.SKIP, f"{_GREATER_DANGER} The API server still enforces the PDB."),
             Exemption(_WITHOUT_EVICTION, Effect.SKIP, _NO_SAY),
         ),

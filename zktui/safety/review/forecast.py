@@ -17,10 +17,14 @@ def assume_recovered(
     """Assume that the members of these UIDs are healthy on other nodes, and that minReadySeconds has passed."""
     moved_pods = [pod for pod in snapshot.list_member_pods(ensembles) if pod.uid in moved]
     configs = {key: replace(read, value=_recover_config(read.value, moved)) for key, read in snapshot.configs.items()}
+    # A standalone server beside other voters joins them when it restarts. Only its `Member` shows that it is one.
+    members = (member for ensemble in ensembles for member in snapshot.list_members(ensemble))
+    separate = {member.pod.uid: member.report for member in members if member.report.separate}
+    reports = {**snapshot.reports, **separate}
     return replace(
         snapshot,
         pods=_change_objects(snapshot.pods, lambda pod: _recover_pod(pod, moved)),
-        reports={uid: _recover_report(report, moved, snapshot.at) for uid, report in snapshot.reports.items()},
+        reports={uid: _recover_report(report, moved, snapshot.at) for uid, report in reports.items()},
         configs=configs,
         budgets=_change_objects(snapshot.budgets, lambda budget: _recover_budget(budget, moved_pods)),
         statefulsets=_change_objects(snapshot.statefulsets, lambda owner: replace(owner, min_ready_seconds=0)),

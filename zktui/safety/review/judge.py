@@ -135,7 +135,7 @@ def _add_closed_gates(
             return _drop_health_warning(review.add((refusal,)))
 
     closed.sort(key=lambda item: item.gate.name is not GateName.QUORUM)
-    stops = [(item, _build_stop(item, request)) for item in _keep_first_of_each_rule(closed)]
+    stops = [(item, _build_stop(item, request, review)) for item in _keep_first_of_each_rule(closed)]
     review = review.add(stop for _, stop in stops if stop is not None)
     review = replace(review, waiting_gates=_keep_first_of_each([item.gate for item, stop in stops if stop is None]))
 
@@ -143,7 +143,7 @@ def _add_closed_gates(
     return _drop_health_warning(review) if lacks_voters or not is_possibly_serving(member) else review
 
 
-def _build_stop(item: _ClosedGate, request: StopRequest) -> Finding | None:
+def _build_stop(item: _ClosedGate, request: StopRequest, review: Review) -> Finding | None:
     """Return the stop for a closed gate that has no code, or None if the operation starts and waits for it."""
     # A rollback is worth its change of the template alone, and the other objects of a deploy may open the gate.
     if (
@@ -152,8 +152,12 @@ def _build_stop(item: _ClosedGate, request: StopRequest) -> Finding | None:
         or request.replacement.changes_other_objects
     ):
         return None
-    if item.is_first or not request.way.is_rollout:
+    if not request.way.is_rollout:
         return build_gate_stop(item.gate, item.rule)
+    if item.is_first:
+        # Members that are down may need the new template, so it must be applied although no member can be stopped yet.
+        may_repair = any(find_rule(finding.code) in (Rule.ALL_UP, Rule.HAS_QUORUM) for finding in review.findings)
+        return None if may_repair else build_gate_stop(item.gate, item.rule)
 
     text = f"The rollout would replace a member, and then get stuck: {item.gate.evidence}"
     stop = Finding.to_block(LATER_GATE_CLOSED_CODE, text, describe_remedy(item.gate))

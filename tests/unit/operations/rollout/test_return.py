@@ -201,3 +201,16 @@ async def test_acknowledgment_without_a_disruption_accepts_no_later_one():
     sim.change_node("node-1", taints=DOOMED)
     result = await make_service(sim).execute_update(plan, lambda _: None, timeout=5.0)
     assert (result.cause, sim.recreated) == (AbortCause.TIMEOUT, [])
+
+
+@dataclasses.dataclass
+class OneNodeSimulator(RolloutSimulator):
+    def make_pods(self):
+        return tuple(replace(pod, node="node-0") for pod in super().make_pods())
+
+
+@pytest.mark.parametrize(("cpu", "members"), [("1", []), ("1500m", ["zk-0"])])
+async def test_earlier_members_take_up_room_with_their_new_requests(cpu, members):
+    sim = OneNodeSimulator()
+    sim.nodes = {"node-0": replace(sim.nodes["node-0"], cpu=4000)}
+    assert get_problem_codes(await plan_change(sim, "set-resources", cpu=cpu)) == format_no_return_codes(*members)

@@ -92,12 +92,7 @@ def expect(eviction, revision=None, rollback=None, signal=""):
         "a lower ordinal is down under OrderedReady": row(
             world={"replicas": 5, "max_unavailable": 2},
             fault=crash("zk-0"),
-            expected=expect(
-                "!not-recreated !too-few-voters",
-                "!not-recreated degraded ~quorum",
-                "degraded ~quorum ~return",
-                signal="!too-few-voters",
-            ),
+            expected=expect("!not-recreated !too-few-voters", "degraded ~quorum ~return", signal="!too-few-voters"),
         ),
     },
     world={},
