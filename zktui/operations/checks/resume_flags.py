@@ -4,9 +4,8 @@ from collections.abc import Iterable
 
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Check, CheckResult
-from zktui.operations.checks.rules.storage import has_data_on_scratch_volume
+from zktui.operations.checks.rules.storage import list_resync_flags
 from zktui.safety.gates.rollout_in_progress import list_health_flags
-from zktui.safety.model.finding import VOLATILE_DATA_CODE, format_acknowledgment
 
 JVM_DNS_TTL = 30
 """The seconds for which a JVM caches an address by default.
@@ -26,13 +25,4 @@ def _list_dwell_flags(inventory: Inventory, checks: Iterable[Check]) -> tuple[st
     period = inventory.ensemble.with_timing(inventory.config.value).stabilization_period
     if has_long_cache and period < JVM_DNS_TTL:
         return ("--dwell", f"{JVM_DNS_TTL}s")
-    return ()
-
-
-def list_resync_flags(inventory: Inventory) -> tuple[str, ...]:
-    """Return the flags for members whose data goes with their pods, provided that another voter has a copy."""
-    config = inventory.config.value
-    has_copy = config is not None and len(config.voters) > 1
-    if has_copy and any(has_data_on_scratch_volume(inventory, pod) for pod in inventory.pods):
-        return format_acknowledgment(VOLATILE_DATA_CODE)
     return ()

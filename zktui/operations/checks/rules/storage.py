@@ -24,6 +24,7 @@ from zktui.operations.checks.rules.fixes import (
     list_groups_by_kind,
     list_patchable_groups,
 )
+from zktui.safety.model.finding import VOLATILE_DATA_CODE, format_acknowledgment
 from zktui.util.text import format_count, format_size
 
 FAIL_USAGE_PERCENT = 90
@@ -459,3 +460,12 @@ def _describe_files(sizes: Sequence[int], noun: str) -> str:
     """Describe the number of files and their size according to `ls`, which includes a log's preallocated space."""
     count = format_count(len(sizes), noun)
     return f"{count} ({format_size(sum(sizes))})" if sizes else count
+
+
+def list_resync_flags(inventory: Inventory) -> tuple[str, ...]:
+    """Return the flags for members whose data goes with their pods, provided that another voter has a copy."""
+    config = inventory.config.value
+    has_copy = config is not None and len(config.voters) > 1
+    if has_copy and any(has_data_on_scratch_volume(inventory, pod) for pod in inventory.pods):
+        return format_acknowledgment(VOLATILE_DATA_CODE)
+    return ()

@@ -13,7 +13,6 @@ from zktui.core.kube.unstructured import Unstructured, get_bool, get_int, get_te
 from zktui.core.zookeeper.types import Ensemble, ServerMode, parse_ordinal
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import WHOLE_ENSEMBLE, Chapter, Check, CheckEvidence, CheckResult
-from zktui.operations.checks.resume_flags import list_resync_flags
 from zktui.operations.checks.rules.fixes import (
     build_patch_command,
     describe_fix,
@@ -23,6 +22,7 @@ from zktui.operations.checks.rules.fixes import (
     list_groups_by_kind,
     list_patchable_groups,
 )
+from zktui.operations.checks.rules.storage import list_resync_flags
 from zktui.safety.gates.rollout_in_progress import format_continue_command
 
 ROLLING_KINDS = ("StatefulSet", "Deployment")
