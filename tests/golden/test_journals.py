@@ -157,9 +157,9 @@ def test_runs_and_reports(tmp_path, capsys):
 
 
 async def test_process_drill(tmp_path):
-    """Another member is down temporarily, so that the drill waits, or permanently, so that the drill is refused."""
+    """Another member is down for a moment, so that the drill waits, or permanently, so that the drill is refused."""
     events = []
-    for downtime in (20.0, math.inf):
+    for downtime in (3.0, math.inf):
         harness = DrillHarness(tmp_path / str(downtime))
         harness.executor.downtime = 30.0
         leader, follower = harness.leader, harness.follower

@@ -76,7 +76,7 @@ async def wait_until_clear(
             raise RunStartError(f"Timed out after {format_duration(timeout)} waiting for {awaited[0]}.", hint)
 
         names = [name.value for name in closed]
-        if names != reported and not review.problems:
+        if names != reported and (closed or not review.problems):
             reported = names
             on_wait(f"Waiting for {'; '.join(awaited)}")
         await clock.sleep(GATE_POLL_INTERVAL)
