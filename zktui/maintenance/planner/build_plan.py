@@ -119,9 +119,11 @@ def build_plan(
         client_impact=assess_client_impact(moved_pods, options) if moved_pods else None,
         session_timeout=min(session_timeouts, default=None),
     )
-    if not plan.can_start:
+    if not all(stop.needs_acknowledgment for stop in plan.stops):
         return plan
-    gate_finding = find_closed_gate(snapshot, nodes, plan_ensembles, options)
+    # Nobody should accept a risk, only to learn that the run would wait anyway.
+    accepting = options.acknowledge(stop.code for stop in plan.stops)
+    gate_finding = find_closed_gate(snapshot, nodes, plan_ensembles, accepting)
     return plan if gate_finding is None else _add_finding(plan, gate_finding)
 
 

@@ -143,3 +143,19 @@ def test_leftover_unschedulable_taint_does_not_block_placement():
     cluster = make_world()
     cluster.nodes["node-4"].taints = (Taint("node.kubernetes.io/unschedulable", "NoSchedule"),)
     assert make_drain_plan(cluster, ("node-2",)).nodes[0].members[0].placement.nodes == ("node-4",)
+
+
+@pytest.mark.parametrize("is_degraded", [False, True])
+async def test_plan_shows_its_closed_gate_before_a_risk_is_accepted(tmp_path, is_degraded):
+    cluster = SimWorld(random.Random(1), 3, spare_nodes=0, mntr_enabled=False)
+    first, second, _ = cluster.list_members()
+    cluster.nodes[second.node].taints += (Taint("example.com/dedicated", "NoSchedule"),)
+    if is_degraded:
+        cluster.crash(first, math.inf)
+    harness = Harness(cluster, tmp_path)
+    await harness.run_until_complete(harness.clock.sleep(30))
+
+    plan = await harness.run_until_complete(harness.service.review([second.node], OPTIONS))
+
+    assert [stop.code for stop in plan.stops] == [f"no-return:{NAMESPACE}/{second.name}"]
+    assert (plan.closed_gate is not None) is is_degraded
