@@ -1,7 +1,6 @@
 """The check for whether replacing a member's pod loses data that no other voter holds.
 
-Every command that replaces or restarts a member uses this check. Only the pod's own `--acknowledge` code accepts the
-loss.
+Every command that replaces or restarts a member uses this check. `is_loss_accepted` says what accepts the loss.
 """
 
 from collections.abc import Collection
@@ -266,12 +265,13 @@ def is_loss_acknowledged(pod: Pod, options: StopOptions, planned: PlannedMember 
 def is_loss_accepted(
     snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, options: StopOptions, planned: PlannedMember | None = None
 ) -> bool:
-    """Return whether a maintenance may lose this member's data."""
+    """Return whether a maintenance may lose the only copy. --delete-emptydir-data accepts that only for an emptyDir."""
     if is_loss_acknowledged(pod, options, planned):
         return True
     volatile = find_volatile_data(snapshot, ensemble, pod, leaves_node=False)
+    empty_dirs = [directory for directory in volatile if directory.storage.kind is VolumeKind.EMPTY_DIR]
     is_stray = _is_stray_standalone(snapshot, ensemble, pod)
-    return not is_stray and is_emptydir_deletion_accepted(volatile, ensemble, pod, options)
+    return not is_stray and is_emptydir_deletion_accepted(empty_dirs, ensemble, pod, options)
 
 
 def _is_stray_standalone(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> bool:

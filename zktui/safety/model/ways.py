@@ -59,7 +59,7 @@ class Effect(enum.Enum):
 class Case(enum.Enum):
     """A circumstance on which an exemption depends. `gates.cases` finds those that hold.
 
-    Only a drain knows when its node is uncordoned, so `gates.outlook` judges `KEPT_OFF_BY_CORDON`.
+    The last two concern only a drain, and `gates.outlook` and `gates.data_loss` judge them.
     """
 
     NOT_SERVING = "the member does not report that it serves"
@@ -69,6 +69,7 @@ class Case(enum.Enum):
     BLOCKS_UPDATE = "an update waits for this very pod"
     BLOCKS_LAST_STEP = "an update waits for this very pod, and no other pod is outdated"
     KEPT_OFF_BY_CORDON = "only the cordon keeps the member off its own node"
+    EMPTY_DIR_GIVEN_UP = "the data is on an emptyDir outside a StatefulSet, and `--delete-emptydir-data` is given"
 
 
 class Exemption(Struct, frozen=True):
@@ -233,7 +234,11 @@ class Rule(enum.Enum):
             Exemption((Way.VOLUME,), Effect.SKIP, _NO_OTHER_WAY_BACK),
         ),
     )
-    ONLY_COPY = RuleSpec("No data is lost for good", ("data-loss",))
+    ONLY_COPY = RuleSpec(
+        "No data is lost for good",
+        ("data-loss",),
+        (Exemption((Way.DRAIN,), Effect.WARN, "That flag accepts this very loss.", Case.EMPTY_DIR_GIVEN_UP),),
+    )
     RESYNC = RuleSpec(
         "The member keeps its data, or all others are up",
         ("resync-unsafe", "emptydir-data"),

@@ -20,7 +20,7 @@ from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks
 from zktui.core.zookeeper.types import DataDirs, MemberDetail, ServerMode, Zxid
 from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import PodStep
-from zktui.safety.gates.data_loss import is_loss_accepted
+from zktui.safety.gates.data_loss import find_volatile_data, is_loss_accepted
 from zktui.safety.model.gate import GateName
 from zktui.safety.snapshot.scope import SnapshotScope
 
@@ -145,6 +145,11 @@ def test_delete_emptydir_data_accepts_loss_only_outside_statefulsets():
     assert is_loss_accepted(snapshot, deployment, pod, options)
     assert not is_loss_accepted(snapshot, deployment, pod, OUTAGE_OPTIONS)
     assert not is_loss_accepted(snapshot, ensemble, pod, options)
+
+    spec = replace(pod.spec, empty_dirs=(), claim_volumes=(("data", "zk-0-data"),), durable_volumes=())
+    on_ephemeral_volume = replace(pod, spec=spec)
+    assert find_volatile_data(snapshot, deployment, on_ephemeral_volume, leaves_node=False)
+    assert not is_loss_accepted(snapshot, deployment, on_ephemeral_volume, options)
 
 
 @pytest.mark.parametrize(

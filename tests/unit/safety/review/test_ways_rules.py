@@ -169,7 +169,7 @@ def test_each_code_belongs_to_one_rule():
         assert [find_rule(f"{code}:default/zk-0") for code in rule.spec.codes] == [rule] * len(rule.spec.codes)
 
 
-@pytest.mark.parametrize("rule", [Rule.NO_SPLIT, Rule.ONLY_COPY, Rule.CERTIFICATES, Rule.NODE_READY, Rule.SETTLED])
+@pytest.mark.parametrize("rule", [Rule.NO_SPLIT, Rule.CERTIFICATES, Rule.NODE_READY, Rule.SETTLED])
 def test_no_way_is_exempt_from(rule):
     assert {Stop(way, frozenset(Case)).get_effect(rule) for way in Way} == {None}
 
@@ -180,4 +180,5 @@ def test_drain_has_only_these_exemptions():
         Rule.ALL_UP: Effect.WARN,
         Rule.CONTAINER_RESTART: Effect.SKIP,
         Rule.ROOM: Effect.WARN,
+        Rule.ONLY_COPY: Effect.WARN,
     }
