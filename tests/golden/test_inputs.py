@@ -22,6 +22,7 @@ from zktui.clients.kube.codec.structs import AccessReview, ApiResourceList, List
 from zktui.clients.kube.kubeconfig.schema import _Config
 from zktui.clients.zookeeper.membership.data_dirs import _AdminConfiguration
 from zktui.config.loader import read_config
+from zktui.core.zookeeper.ensemble_health import HealthFault
 from zktui.demo.__main__ import build_parser as build_demo_parser
 from zktui.operations.checks.model import Chapter
 from zktui.safety.model.finding import Finding
@@ -90,14 +91,15 @@ def read_constants(module):
     }
 
 
-FINDING_PACKAGES = ("gates", "model", "planner", "snapshot")
+FINDING_PACKAGES = ("safety/", "maintenance/model/", "maintenance/planner/", "maintenance/rules/")
+CODE_POSITIONS = {Finding.__name__: 3, Finding.to_acknowledge.__qualname__: 3, Finding.to_block.__qualname__: 0}
 
 
 def list_finding_codes(call, constants):
     """Yield the code, as `--acknowledge` takes it, if a call constructs a finding from a literal or a constant."""
-    if ast.unparse(call.func) in (Finding.__name__, Finding.to_acknowledge.__qualname__):
-        field = Finding.__struct_fields__[3]
-        arguments = [*call.args[3:4], *(keyword.value for keyword in call.keywords if keyword.arg == field)]
+    if (position := CODE_POSITIONS.get(ast.unparse(call.func))) is not None:
+        keywords = (keyword.value for keyword in call.keywords if keyword.arg == "code")
+        arguments = [*call.args[position : position + 1], *keywords]
         for argument in arguments:
             if isinstance(argument, ast.Constant):
                 yield argument.value
@@ -109,11 +111,12 @@ def list_finding_codes(call, constants):
 def test_literals():
     """No small sample shows all of these names, so they are collected from the source."""
     strings = set()
-    lines = set()
-    for file in Path(zktui.__file__).parent.rglob("*.py"):
+    lines = {f"finding code: {fault}" for fault in HealthFault}
+    root = Path(zktui.__file__).parent
+    for file in root.rglob("*.py"):
         module = ast.parse(file.read_bytes())
         constants = read_constants(module)
-        if file.parent.name in FINDING_PACKAGES and file.parent.parent.name == "maintenance":
+        if file.relative_to(root).as_posix().startswith(FINDING_PACKAGES):
             codes = (code for name, code in constants.items() if name.endswith("_CODE") and isinstance(code, str))
             lines.update(f"finding code: {code}" for code in codes)
         for node in ast.walk(module):
