@@ -189,7 +189,7 @@ class ParityRig:
         pods = self.list_pods()
         return all(
             time.time() - _parse_timestamp(pods[n]["metadata"]["deletionTimestamp"]) > STUCK_POD_AGE
-            and _has_terminated(pods[n])
+            and _is_released_by_kubelet(pods[n])
             for n in names
         )
 
@@ -421,9 +421,11 @@ def _get_identities(pods: dict[str, Any]) -> dict[str, Any]:
     return {key: (pod["metadata"]["uid"], pod["metadata"].get("deletionTimestamp")) for key, pod in pods.items()}
 
 
-def _has_terminated(pod: Any) -> bool:
+def _is_released_by_kubelet(pod: Any) -> bool:
+    """Return whether the kubelet has sent its own deletion, which can move the deletionTimestamp to a later time."""
     states = pod["status"].get("containerStatuses", [])
-    return bool(states) and all("terminated" in state["state"] for state in states)
+    has_terminated = bool(states) and all("terminated" in state["state"] for state in states)
+    return has_terminated and pod["metadata"]["deletionGracePeriodSeconds"] == 0
 
 
 def _index_by_key(pods: Any) -> dict[str, Any]:
