@@ -45,6 +45,9 @@ def judge(case, copies, kind=FileKind.CONFIG_MAP, stopped="zk-0", acknowledged=(
         "peer that was not read has not tried it": row(THREE, copies=[OUTDATED, UNREAD, UNREAD], expected=[True]),
         "member that was not read would get it too": row(THREE, copies=[UNREAD, OUTDATED, OUTDATED], expected=[True]),
         "peer has started with it, and serves": row(THREE, copies=[OUTDATED, OUTDATED, RESTARTED], expected=[False]),
+        "peer has started in the second of the change": row(
+            THREE, copies=[OUTDATED, OUTDATED, copy(started=60, modified=60)], expected=[False]
+        ),
         "peer has started with it, and is down": row(
             THREE.down("zk-2"), copies=[OUTDATED, OUTDATED, RESTARTED], expected=[True]
         ),

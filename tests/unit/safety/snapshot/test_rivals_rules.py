@@ -120,6 +120,13 @@ def test_review_drain_and_restart_agree(case, names):
     assert check_restart(accepted).is_open
 
 
+@pytest.mark.parametrize(("priority", "is_open"), [(-1, True), (0, False)])
+def test_restarted_member_may_preempt_its_way_onto_another_node(priority, is_open):
+    occupant = make_other_pod("batch-aaaaa", node="node-4", spec=PodSpec(cpu=1000, priority=priority))
+    case = WITH_SPARE.node("node-4", cpu=1000).add(pending(), occupant)
+    assert check_restart(case).is_open is is_open
+
+
 def test_pending_pod_is_no_obstacle_to_a_wait_for_karpenter():
     case = ONLY_OWN.node(labels={"karpenter.sh/nodepool": "default"}).given(until=Until.REPLACED)
     assert plan_drain(case.add(pending()), "node-1").can_start
