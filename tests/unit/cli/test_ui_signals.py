@@ -24,7 +24,7 @@ from zktui.util.crash_report import CrashReporter
 
 behavior, state_dir = sys.argv[1:]
 ui_signals.TICK_INTERVAL = 0.1
-ui_signals.REPORT_TICKS *= 10  # The report takes as long as ever.
+ui_signals.REPORT_TICKS *= 10  # The ticks are shorter here, but writing the report is no faster.
 STUCK_SECONDS = ui_signals.MAX_STUCK_TICKS * ui_signals.TICK_INTERVAL
 if behavior == "slow":
     ui_signals.MAX_STUCK_TICKS = 15  # A busy machine must not make the loop look stuck.

@@ -269,9 +269,10 @@ def is_loss_accepted(
     if is_loss_acknowledged(pod, options, planned):
         return True
     volatile = find_volatile_data(snapshot, ensemble, pod, leaves_node=False)
-    empty_dirs = [directory for directory in volatile if directory.storage.kind is VolumeKind.EMPTY_DIR]
+    if any(directory.storage.kind in (VolumeKind.EPHEMERAL, VolumeKind.TERMINATING_CLAIM) for directory in volatile):
+        return False
     is_stray = _is_stray_standalone(snapshot, ensemble, pod)
-    return not is_stray and is_emptydir_deletion_accepted(empty_dirs, ensemble, pod, options)
+    return not is_stray and is_emptydir_deletion_accepted(volatile, ensemble, pod, options)
 
 
 def _is_stray_standalone(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> bool:

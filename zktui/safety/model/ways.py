@@ -59,7 +59,7 @@ class Effect(enum.Enum):
 class Case(enum.Enum):
     """A circumstance on which an exemption depends. `gates.cases` finds those that hold.
 
-    The last two concern only a drain, and `gates.outlook` and `gates.data_loss` judge them.
+    Two concern only a drain: `gates.outlook` judges `KEPT_OFF_BY_CORDON`, and `gates.data_loss` `EMPTY_DIR_GIVEN_UP`.
     """
 
     NOT_SERVING = "the member does not report that it serves"

@@ -153,6 +153,26 @@ def test_delete_emptydir_data_accepts_loss_only_outside_statefulsets():
 
 
 @pytest.mark.parametrize(
+    ("log_volume", "is_accepted"),
+    [({"empty_dirs": ("data", "txn")}, True), ({"claim_volumes": (("txn", "zk-0-txn"),)}, False)],
+    ids=["emptyDir", "ephemeral volume"],
+)
+def test_delete_emptydir_data_does_not_cover_a_transaction_log_on_a_claim(log_volume, is_accepted):
+    world = make_world(replicas=1, data_on_empty_dir=True)
+    ensemble = world.get_ensemble()
+    snapshot = read_snapshot(world, SnapshotScope((ensemble,)))
+    (pod,) = snapshot.get_member_pods(ensemble)
+    snapshot = replace(snapshot, data_dirs={pod.uid: LOG_OFF_VOLUME})
+    deployment = replace(ensemble, controller=OwnerReference("Deployment", "zk", "uid"))
+    spec = replace(POD_SPEC, mounts=(("data", "/data"), ("txn", "/txn")), empty_dirs=("data",), durable_volumes=())
+    pod = replace(pod, spec=replace(spec, **log_volume))
+
+    assert len(find_volatile_data(snapshot, deployment, pod, leaves_node=False)) == 2
+    options = replace(OUTAGE_OPTIONS, delete_emptydir_data=True)
+    assert is_loss_accepted(snapshot, deployment, pod, options) is is_accepted
+
+
+@pytest.mark.parametrize(
     ("before", "after", "loss", "warning"),
     [
         (Watermark(50, 55), Watermark(2, 5), True, False),

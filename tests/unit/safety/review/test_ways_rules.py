@@ -174,6 +174,12 @@ def test_no_way_is_exempt_from(rule):
     assert {Stop(way, frozenset(Case)).get_effect(rule) for way in Way} == {None}
 
 
+def test_only_copy_is_given_up_only_by_a_drain_that_may_delete_its_empty_dir():
+    other_cases = frozenset(Case) - {Case.EMPTY_DIR_GIVEN_UP}
+    assert {Stop(way, other_cases).get_effect(Rule.ONLY_COPY) for way in Way} == {None}
+    assert [way for way in Way if Stop(way, frozenset(Case)).get_effect(Rule.ONLY_COPY)] == [Way.DRAIN]
+
+
 def test_drain_has_only_these_exemptions():
     effects = {rule: Stop(Way.DRAIN, frozenset(Case)).get_effect(rule) for rule in Rule}
     assert {rule: effect for rule, effect in effects.items() if effect} == {
